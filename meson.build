@@ -15,7 +15,7 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wsign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes',
   '-Wmissing-prototypes', '-Wpointer-arith', '-Wcast-qual', '-Wformat=2', '-Wundef',
   '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wno-format-truncation', '-Wold-style-definition',
-  '-Werror=implicit-function-declaration', '-fno-common']), language: 'c')
+  '-Werror=implicit-function-declaration', '-Wno-unused-parameter', '-fno-common']), language: 'c')
 
 # Hardening flags from the OpenSSF Compiler Options Hardening Guide. scripts/checks/hardening checks the release binary.
 add_project_arguments(cc.get_supported_arguments([

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "builds/builds.h"
 #include "certificates/acme_calls.h"
 #include "cluster/cluster.h"
@@ -126,7 +127,6 @@ static void on_stream_message(void *context, const struct net_origin *from, stru
 static void on_stream_failed(void *context, uint64_t to_id, const struct address *address,
                              const struct error *error)
 {
-    (void)error;
     agent_step(context,
                &(struct event){.kind = EVENT_STREAM_FAILED, .node = to_id, .address = *address});
 }
@@ -182,8 +182,7 @@ static int find_rejected(const struct agent *agent, struct core_config *config, 
 {
     struct error reason = ERROR_INIT;
     if (runtime_try_users(agent->options->data_dir, &reason) < 0)
-        (void)snprintf(config->userns_problem, sizeof(config->userns_problem), "%s",
-                       reason.message);
+        TEXT_COPY(config->userns_problem, reason.message);
     config->self.has_user_namespaces = config->userns_problem[0] == '\0';
     config->self.has_recursive_read_only = runtime_has_recursive_read_only();
     return host_forbidden(agent->options->forbid, &config->forbidden, error);
@@ -343,7 +342,7 @@ static void close_all(struct agent *agent)
     uv_timer_t overdue;
     agent_timer_init(agent, &overdue);
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&overdue, on_close_overdue, CLOSE_MS_MAX, 0);
+    uv_timer_start(&overdue, on_close_overdue, CLOSE_MS_MAX, 0);
     uv_unref((uv_handle_t *)&overdue);
     agent->closing = agent->shut_down = true;
     listeners_close(agent);
@@ -368,10 +367,10 @@ static void close_all(struct agent *agent)
         net_close(agent->net, NULL, NULL);
     uv_close((uv_handle_t *)&agent->iterations.prepare, NULL);
     uv_walk(agent->loop, close_if_owned, agent);
-    (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    uv_run(agent->loop, UV_RUN_DEFAULT);
     if (agent->displaced) {
         identity_stop_pods(agent);
-        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+        uv_run(agent->loop, UV_RUN_DEFAULT);
     }
 }
 
@@ -428,17 +427,16 @@ static void init_all(struct agent *agent)
 static void log_startup(const struct agent *agent)
 {
     char address[ADDRESS_TEXT_BYTES_MAX];
-    (void)address_format(&agent->advertise, address);
+    address_format(&agent->advertise, address);
     agent_log("shoal %s: node %s (%016llx) of cluster %.8s at %s", SHOAL_VERSION, agent->name,
               (unsigned long long)agent->identity.id, agent->cluster_id, address);
     if (agent->options->join_count > 0)
         return;
-    (void)fprintf(
-        stderr,
-        "To add a node:\n"
-        "  here:   shoal token > token     (a secret, valid for one day; copy it with scp)\n"
-        "  there:  chmod 600 token; shoal agent --join %s --token-file token\n",
-        address);
+    fprintf(stderr,
+            "To add a node:\n"
+            "  here:   shoal token > token     (a secret, valid for one day; copy it with scp)\n"
+            "  there:  chmod 600 token; shoal agent --join %s --token-file token\n",
+            address);
 }
 
 int agent_run(const struct agent_options *options, struct error *error)
@@ -453,7 +451,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     if (filled.run_dir == NULL)
         filled.run_dir = AGENT_RUN_DIR_DEFAULT;
     char log_dir[PATH_MAX];
-    (void)snprintf(log_dir, sizeof(log_dir), "%s/log", filled.data_dir);
+    TEXT_FORMAT(log_dir, "%s/log", filled.data_dir);
     if (filled.log_dir == NULL)
         filled.log_dir =
             strcmp(filled.data_dir, AGENT_DATA_DIR_DEFAULT) == 0 ? AGENT_LOG_DIR_DEFAULT : log_dir;

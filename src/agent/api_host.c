@@ -39,7 +39,7 @@ static void host_left(void *context)
     agent_log("this node has left the cluster");
     agent->has_left = true;
     peer_file_update(agent);
-    (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
+    uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
 }
 
 static bool host_has_outdated_shim(void *context)
@@ -60,19 +60,16 @@ static const struct api_host_node host_node = {
 
 static struct instant host_now(void *context)
 {
-    (void)context;
     return agent_now();
 }
 
 static void host_log(void *context, const char *text)
 {
-    (void)context;
     agent_log("%s", text);
 }
 
 static void host_random(void *context, void *ret_data, size_t size_bytes)
 {
-    (void)context;
     seal_random_bytes(ret_data, size_bytes);
 }
 

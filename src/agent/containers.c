@@ -76,7 +76,6 @@ static void on_adoption_done(void *user)
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)
 {
-    (void)user;
     if (pod_id != NULL)
         agent_warn("pod %s: %s", pod_id, error->message);
     else
@@ -177,7 +176,7 @@ int containers_open(struct agent *agent, struct error *error)
     if (runtime_open(&config, &callbacks, &agent->runtime, error) < 0)
         return -1;
     agent_timer_init(agent, &agent->sweep_timer);
-    (void)uv_timer_start(&agent->sweep_timer, on_image_timer, IMAGE_RETRY_MS, IMAGE_RETRY_MS);
+    uv_timer_start(&agent->sweep_timer, on_image_timer, IMAGE_RETRY_MS, IMAGE_RETRY_MS);
     return 0;
 }
 
@@ -205,10 +204,10 @@ static void tear_down(struct agent *agent)
     struct error error = ERROR_INIT;
     struct teardown *teardown = MEM_NEW(struct teardown);
     loop_timer_init(agent, &teardown->limit, teardown);
-    (void)uv_timer_start(&teardown->limit, on_teardown_limit, TEARDOWN_MS_MAX, 0);
+    uv_timer_start(&teardown->limit, on_teardown_limit, TEARDOWN_MS_MAX, 0);
     runtime_shutdown(agent->runtime, 0, on_torn_down, teardown);
     while (!teardown->is_done)
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&teardown->limit, loop_free_data);
     if (!teardown->complete)
         return;

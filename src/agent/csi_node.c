@@ -47,8 +47,8 @@ static json_t *entry_of_driver(const json_t *driver)
     JSON_OBJECT_FOREACH (key, value, field_at(driver, "topology"))
         json_append_to(entry, "topologyKeys", json_string(key));
     if (field_number(driver, "maxVolumes", 0) > 0)
-        (void)json_object_set_new(entry, "allocatable",
-                                  json_pack("{s:O}", "count", field_at(driver, "maxVolumes")));
+        json_object_set_new(entry, "allocatable",
+                            json_pack("{s:O}", "count", field_at(driver, "maxVolumes")));
     return entry;
 }
 
@@ -73,7 +73,7 @@ static json_t *list_entries(struct agent *agent, const struct kube_csi_node *sto
     JSON_ARRAY_FOREACH (driver, drivers) {
         json_t *entry = entry_of_driver(driver);
         json_list_sort(field_at(entry, "topologyKeys"), compare_strings);
-        (void)json_array_append_new(entries, entry);
+        json_array_append_new(entries, entry);
     }
     KUBE_FOREACH (entry, stored->spec->drivers) {
         const char *name = entry->name;
@@ -81,9 +81,9 @@ static json_t *list_entries(struct agent *agent, const struct kube_csi_node *sto
         const int64_t since_boot_ms = known != NULL ? json_integer_value(known) : now_boot_ms;
         if (field_find(drivers, "name", name) != NULL)
             continue;
-        (void)json_object_set_new(node->absences, name, json_integer(since_boot_ms));
+        json_object_set_new(node->absences, name, json_integer(since_boot_ms));
         if (now_boot_ms - since_boot_ms < DRIVER_ABSENCE_MS_MAX)
-            (void)json_array_append_new(entries, slice_parse(entry->json));
+            json_array_append_new(entries, slice_parse(entry->json));
     }
     json_list_sort(entries, compare_entries);
     return entries;
@@ -93,7 +93,6 @@ static void on_node_written(void *user, enum error_code code, const char *messag
                             struct bytes object)
 {
     struct agent *agent = user;
-    (void)object;
     if (code != ERROR_NONE)
         agent_warn("cannot update this node's CSINode: %s", message);
     if (agent->csi_node != NULL)
@@ -134,7 +133,7 @@ static void reconcile_node(struct agent *agent)
     json_auto_t *entries = list_entries(agent, stored);
     json_auto_t *listed = json_array();
     KUBE_FOREACH (entry, stored->spec->drivers)
-        (void)json_array_append_new(listed, slice_parse(entry->json));
+        json_array_append_new(listed, slice_parse(entry->json));
     if (!json_equal(entries, listed))
         write_node(agent, text, stored, entries);
 }
@@ -144,7 +143,7 @@ static void reconcile_node(struct agent *agent)
 static void list_mount(void *context, const struct csi_volume_state *volume)
 {
     if (volume->claim[0] != '\0')
-        (void)json_object_set_new(
+        json_object_set_new(
             context, volume->name,
             json_pack("[I, b]", (json_int_t)volume->expanded_bytes, (int)volume->is_network));
 }
@@ -179,7 +178,7 @@ static void review_csi_volume(void *context, const struct csi_volume_state *volu
     struct csi_review *pass = context;
     struct error error = ERROR_INIT;
     if (!volume->is_needed && pass->problem.message[0] == '\0')
-        (void)error_set(&pass->problem, ERROR_UNAVAILABLE, "%s", volume->problem);
+        error_set(&pass->problem, ERROR_UNAVAILABLE, "%s", volume->problem);
     if (!volume->is_needed || volume->claim[0] == '\0' ||
         json_object_get(pass->warnings, volume->claim) != NULL)
         return;
@@ -189,7 +188,7 @@ static void review_csi_volume(void *context, const struct csi_volume_state *volu
     const json_t *last = json_object_get(pass->agent->csi_node->warnings, volume->claim);
     if (warning[0] != '\0' && strcmp(warning, json_text(last)) != 0)
         pvc_warn(pass->agent, volume->claim, "VolumeResizeFailed", warning);
-    (void)json_object_set_new(pass->warnings, volume->claim, json_string(warning));
+    json_object_set_new(pass->warnings, volume->claim, json_string(warning));
 }
 
 static void on_csi_review(uv_timer_t *timer)
@@ -234,7 +233,6 @@ static void on_csi_change(void *user)
 
 static void on_csi_failure(void *user, const struct error *error)
 {
-    (void)user;
     agent_warn("%s", error->message);
 }
 
@@ -255,7 +253,7 @@ void csi_node_open(struct agent *agent, bool owns_kubelet_dir)
     csi_volumes_release(agent);
     report_mounts(agent);
     loop_timer_init(agent, &node->timer, agent);
-    (void)uv_timer_start(&node->timer, on_csi_review, CSI_REVIEW_MS, CSI_REVIEW_MS);
+    uv_timer_start(&node->timer, on_csi_review, CSI_REVIEW_MS, CSI_REVIEW_MS);
 }
 
 void csi_node_close(struct agent *agent)

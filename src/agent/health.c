@@ -183,7 +183,7 @@ static void on_timer(uv_timer_t *timer)
 
 void health_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->health->timer, on_timer, 0, FAULTS_CHECK_MS);
+    uv_timer_start(&agent->health->timer, on_timer, 0, FAULTS_CHECK_MS);
 }
 
 void health_init(struct agent *agent)

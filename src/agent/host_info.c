@@ -170,7 +170,7 @@ static uint64_t open_files_count(void)
         return 0;
     for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
         count += entry->d_name[0] != '.';
-    (void)closedir(directory);
+    closedir(directory);
     return count > 0 ? count - 1 : 0; /* Excludes the directory's own descriptor. */
 }
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "os/file.h"
 
 /* The agent's open files: peer and API connections, pods, images and state. */
@@ -36,11 +37,11 @@ void host_reset_process(void)
     static const unsigned unlimited[] = {RLIMIT_AS, RLIMIT_CPU, RLIMIT_DATA, RLIMIT_FSIZE,
                                          RLIMIT_NPROC};
     sigset_t none;
-    (void)umask(022);
-    (void)signal(SIGPIPE, SIG_IGN);
-    (void)signal(SIGCHLD, SIG_DFL); /* If it is ignored, the kernel discards exit codes. */
-    (void)sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    umask(022);
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGCHLD, SIG_DFL); /* If it is ignored, the kernel discards exit codes. */
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
     for (size_t i = 0; i < sizeof(unlimited) / sizeof(unlimited[0]); i++)
         raise_rlimit(unlimited[i], RLIM_INFINITY, RLIM_INFINITY);
     raise_rlimit(RLIMIT_NOFILE, FILES_SOFT, FILES_HARD);
@@ -61,7 +62,7 @@ bool host_owns_kernel(void)
 static uint64_t read_sysctl(const char *sysctl_dir, const char *name)
 {
     char path[PATH_MAX], text[32];
-    (void)snprintf(path, sizeof(path), "%s/%s", sysctl_dir, name);
+    TEXT_FORMAT(path, "%s/%s", sysctl_dir, name);
     return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
@@ -69,8 +70,8 @@ static void raise_sysctl(const char *sysctl_dir, const char *name, uint64_t want
 {
     char path[PATH_MAX], text[32];
     const uint64_t value = read_sysctl(sysctl_dir, name);
-    (void)snprintf(path, sizeof(path), "%s/%s", sysctl_dir, name);
-    (void)snprintf(text, sizeof(text), "%" PRIu64, wanted);
+    TEXT_FORMAT(path, "%s/%s", sysctl_dir, name);
+    TEXT_FORMAT(text, "%" PRIu64, wanted);
     if (value != 0 && value < wanted) /* 0 is never a default, and can mean unlimited. */
         (void)file_write_setting(path, text);
 }

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "builds/builds.h"
 #include "images/blob_server.h"
 #include "images/namespace_images.h"
@@ -75,8 +76,7 @@ static int host_image_begin(void *context, const char *namespace_name, void **re
     upload->agent = agent;
     LIST_INSERT_HEAD(&agent->uploads, upload, entry);
     if (namespace_name != NULL) {
-        (void)snprintf(upload->namespace_name, sizeof(upload->namespace_name), "%s",
-                       namespace_name);
+        TEXT_COPY(upload->namespace_name, namespace_name);
         options.namespace_name = upload->namespace_name;
     }
     int fd = -1;
@@ -101,7 +101,6 @@ static void on_written(uv_write_t *request, int status)
 {
     struct upload *upload = request->handle->data;
     void (*on_writable)(void *user) = upload->on_writable;
-    (void)status;
     mem_free(request->data);
     if (on_writable == NULL || is_full(upload))
         return;
@@ -115,7 +114,6 @@ static bool host_image_write(void *context, void *load, struct bytes data,
     struct upload *upload = load;
     struct piece *piece = mem_realloc(NULL, 1, sizeof(*piece) + data.size_bytes);
     const uv_buf_t buffer = uv_buf_init((char *)piece->data, (unsigned)data.size_bytes);
-    (void)context;
     memcpy(piece->data, data.data, data.size_bytes);
     piece->request.data = piece;
     if (uv_write(&piece->request, (uv_stream_t *)&upload->pipe, &buffer, 1, on_written) < 0)
@@ -187,14 +185,13 @@ static void on_pipe_closed(uv_handle_t *pipe)
     atomic_store(&upload->cancelled, true);
     image_load_abort(upload->load);
     upload->failed = true;
-    (void)error_set(&upload->error, ERROR_UNAVAILABLE,
-                    "cannot load the image: the agent is stopping, or cannot start a thread");
+    error_set(&upload->error, ERROR_UNAVAILABLE,
+              "cannot load the image: the agent is stopping, or cannot start a thread");
     finish_done(upload);
 }
 
 static void on_flushed(uv_shutdown_t *request, int status)
 {
-    (void)status;
     uv_close((uv_handle_t *)request->handle, on_pipe_closed);
 }
 
@@ -204,7 +201,6 @@ static void host_image_finish(void *context, void *load,
                               void *user)
 {
     struct upload *upload = load;
-    (void)context;
     upload->on_writable = NULL;
     upload->done = done;
     upload->user = user;
@@ -215,7 +211,6 @@ static void host_image_finish(void *context, void *load,
 static void host_image_abort(void *context, void *load)
 {
     struct upload *upload = load;
-    (void)context;
     upload->on_writable = NULL;
     atomic_store(&upload->cancelled, true);
     uv_close((uv_handle_t *)&upload->pipe, on_pipe_closed);

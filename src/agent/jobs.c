@@ -85,7 +85,7 @@ void jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument),
     /* cppcheck-suppress autoVariables */
     jobs->calls = &call;
     uv_mutex_unlock(&jobs->lock);
-    (void)uv_async_send(&jobs->wakeup);
+    uv_async_send(&jobs->wakeup);
     uv_sem_wait(&call.done);
     uv_sem_destroy(&call.done);
 }
@@ -119,6 +119,6 @@ void jobs_close(struct jobs *jobs)
         return;
     atomic_store(&jobs->closing, true);
     while (jobs->running_count > 0)
-        (void)uv_run(jobs->loop, UV_RUN_ONCE);
+        uv_run(jobs->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&jobs->wakeup, on_jobs_closed);
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 
 #define LOG_LINE_BYTES_MAX 1400
 
@@ -27,8 +28,8 @@ static bool stderr_is_journal(void)
     struct stat info;
     if (stream == NULL || fstat(STDERR_FILENO, &info) < 0)
         return false;
-    (void)snprintf(expected, sizeof(expected), "%llu:%llu", (unsigned long long)info.st_dev,
-                   (unsigned long long)info.st_ino);
+    TEXT_FORMAT(expected, "%llu:%llu", (unsigned long long)info.st_dev,
+                (unsigned long long)info.st_ino);
     return strcmp(stream, expected) == 0;
 }
 
@@ -51,10 +52,10 @@ void service_manager_ready(const char *status)
     int fd = notify_path_bytes > 0 ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
     if (fd < 0)
         return;
-    (void)snprintf(text, sizeof(text), "READY=1\nSTATUS=%.*s", (int)strcspn(status, "\n"), status);
+    TEXT_FORMAT(text, "READY=1\nSTATUS=%.*s", (int)strcspn(status, "\n"), status);
     (void)sendto(fd, text, strlen(text), 0, (const struct sockaddr *)&notify_address,
                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + notify_path_bytes));
-    (void)close(fd);
+    close(fd);
 }
 
 const char *agent_error_prefix(void)
@@ -69,15 +70,14 @@ void agent_log_at(enum agent_priority priority, const char *format, ...)
     struct tm utc;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     if (logs_to_journal) {
-        (void)fprintf(stderr, "<%d>%s\n", (int)priority, text);
+        fprintf(stderr, "<%d>%s\n", (int)priority, text);
         return;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)gmtime_r(&now.tv_sec, &utc);
-    (void)fprintf(stderr, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %s\n", utc.tm_year + 1900,
-                  utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                  now.tv_nsec / 1000000, text);
+    clock_gettime(CLOCK_REALTIME, &now);
+    gmtime_r(&now.tv_sec, &utc);
+    fprintf(stderr, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %s\n", utc.tm_year + 1900, utc.tm_mon + 1,
+            utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec, now.tv_nsec / 1000000, text);
 }

@@ -38,7 +38,7 @@ static void exit_leaving_pods(struct agent *agent)
     const uint32_t connections_count = net_stats(agent->net)->connections_count;
     agent_step(agent, &(struct event){.kind = EVENT_EXIT});
     if (net_stats(agent->net)->connections_count > connections_count)
-        (void)uv_timer_start(&agent->shutdown->timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+        uv_timer_start(&agent->shutdown->timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
     else
         agent_stop(agent);
 }
@@ -63,7 +63,7 @@ static void on_release_check(uv_timer_t *timer)
         return;
     if (release != CORE_RELEASE_DONE)
         warn_of_leases();
-    (void)uv_timer_start(timer, on_release_announced, SHUTDOWN_GOSSIP_MS, 0);
+    uv_timer_start(timer, on_release_announced, SHUTDOWN_GOSSIP_MS, 0);
 }
 
 /* Stops the agent and leaves its pods running. First gives up the leases of their volumes, so that
@@ -82,7 +82,7 @@ static void shutdown_stop_agent(struct agent *agent)
                &(struct event){.kind = EVENT_VOLUME,
                                .volume = &(struct volume_event){.kind = VOLUME_AGENT_STOPPING}});
     if (holds_leases)
-        (void)uv_timer_start(&agent->shutdown->timer, on_release_check, 0, SHUTDOWN_CHECK_MS);
+        uv_timer_start(&agent->shutdown->timer, on_release_check, 0, SHUTDOWN_CHECK_MS);
     else
         exit_leaving_pods(agent);
 }
@@ -91,7 +91,7 @@ static void on_shutdown_drained(void *user)
 {
     struct agent *agent = user;
     if (!agent->closing)
-        (void)uv_timer_start(&agent->shutdown->timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+        uv_timer_start(&agent->shutdown->timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
 }
 
 /* The Ingress ports close last, because pods may use them while they stop. */
@@ -100,7 +100,7 @@ static void on_shutdown_check(uv_timer_t *timer)
     struct agent *agent = timer->data;
     if (!core_shutdown_is_done(agent->core))
         return;
-    (void)uv_timer_stop(timer);
+    uv_timer_stop(timer);
     if (core_volumes_release(agent->core) != CORE_RELEASE_DONE)
         warn_of_leases();
     agent_log("shutting down: stopping the agent");
@@ -111,7 +111,6 @@ static void on_shutdown_check(uv_timer_t *timer)
 static void on_shutdown_signal(uv_signal_t *signal, int number)
 {
     struct agent *agent = signal->data;
-    (void)number;
     if (agent->runtime == NULL) { /* The agent is still joining, or is in safe mode. */
         agent_stop(agent);
         return;
@@ -119,7 +118,7 @@ static void on_shutdown_signal(uv_signal_t *signal, int number)
     if (agent->closing || core_shutdown_is_done(agent->core))
         return;
     agent_step(agent, &(struct event){.kind = EVENT_SHUTDOWN});
-    (void)uv_timer_start(&agent->shutdown->timer, on_shutdown_check, 0, SHUTDOWN_CHECK_MS);
+    uv_timer_start(&agent->shutdown->timer, on_shutdown_check, 0, SHUTDOWN_CHECK_MS);
 }
 
 static void on_stop_signal(uv_signal_t *signal, int number)
@@ -135,7 +134,7 @@ static void handle_signal(struct agent *agent, uv_signal_t *signal, uv_signal_cb
 {
     ASSERT(uv_signal_init(agent->loop, signal) == 0);
     signal->data = agent;
-    (void)uv_signal_start(signal, handler, number);
+    uv_signal_start(signal, handler, number);
 }
 
 void shutdown_init(struct agent *agent)

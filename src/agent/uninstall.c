@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/docker_rules.h"
+#include "base/text.h"
 #include "csi/csi.h"
 #include "device/plugins.h"
 #include "network/pod_network.h"
@@ -27,7 +28,7 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     csi_purge(CSI_KUBELET_DIR, name);
     device_plugins_purge(DEVICE_PLUGINS_DIR);
     secret_dir_remove(run_dir);
-    (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);
+    TEXT_FORMAT(path, "%s/shoal.sock", run_dir);
     (void)unlink(path);
     (void)rmdir(run_dir); /* Fails if the directory holds unrelated files. */
     return 0;

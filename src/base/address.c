@@ -27,15 +27,15 @@ bool address_equal(const struct address *a, const struct address *b)
 const char *address_format_ip(const uint8_t ip[static 16], char text[static ADDRESS_TEXT_BYTES_MAX])
 {
     bool ipv4 = memcmp(ip, ipv4_prefix, sizeof(ipv4_prefix)) == 0;
-    (void)inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? ip + 12 : ip, text, ADDRESS_TEXT_BYTES_MAX);
+    inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? ip + 12 : ip, text, ADDRESS_TEXT_BYTES_MAX);
     return text;
 }
 
 const char *address_format(const struct address *address, char text[static ADDRESS_TEXT_BYTES_MAX])
 {
     char ip[ADDRESS_TEXT_BYTES_MAX];
-    (void)snprintf(text, ADDRESS_TEXT_BYTES_MAX, address_is_ipv4(address) ? "%s:%u" : "[%s]:%u",
-                   address_format_ip(address->ip, ip), address->port);
+    snprintf(text, ADDRESS_TEXT_BYTES_MAX, address_is_ipv4(address) ? "%s:%u" : "[%s]:%u",
+             address_format_ip(address->ip, ip), address->port);
     return text;
 }
 

@@ -74,7 +74,7 @@ void buf_vprintf(struct buf *buf, const char *format, va_list arguments)
     if ((size_t)size < sizeof(text)) {
         buf_append(buf, text, (size_t)size);
     } else if (reserve(buf, (size_t)size)) {
-        (void)vsnprintf((char *)buf->data + buf->size_bytes, (size_t)size + 1, format, again);
+        vsnprintf((char *)buf->data + buf->size_bytes, (size_t)size + 1, format, again);
         buf->size_bytes += (size_t)size;
     }
     va_end(again);

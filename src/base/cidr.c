@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
+
 /* Parses a prefix length. Returns a number above 128 if it is invalid. */
 static unsigned parse_bits(const char *text)
 {
@@ -20,7 +22,7 @@ int cidr_parse(const char *text, struct cidr *ret_cidr, struct error *error)
     struct error ignored = ERROR_INIT;
     const char *slash = strchr(text, '/');
     size_t ip_bytes = slash != NULL ? (size_t)(slash - text) : strlen(text);
-    (void)snprintf(ip, sizeof(ip), "%.*s", (int)ip_bytes, text);
+    TEXT_FORMAT(ip, "%.*s", (int)ip_bytes, text);
     unsigned bits =
         slash != NULL ? parse_bits(slash + 1) + (strchr(ip, ':') == NULL ? 96 : 0) : 128;
     if (ip_bytes >= sizeof(ip) || bits > 128 || address_parse(ip, 0, &address, &ignored) < 0 ||

@@ -13,7 +13,7 @@ int error_set(struct error *error, enum error_code code, const char *format, ...
     ASSERT(code != ERROR_NONE);
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(error->message, sizeof(error->message), format, arguments);
+    vsnprintf(error->message, sizeof(error->message), format, arguments);
     va_end(arguments);
     error->code = code;
     error->errnum = 0;
@@ -42,8 +42,8 @@ int error_set_errno(struct error *error, int errnum, const char *format, ...)
     va_end(arguments);
     size_t used_bytes = size < 0 ? 0 : (size_t)size;
     if (used_bytes < sizeof(error->message))
-        (void)snprintf(error->message + used_bytes, sizeof(error->message) - used_bytes, ": %s",
-                       strerror(errnum));
+        snprintf(error->message + used_bytes, sizeof(error->message) - used_bytes, ": %s",
+                 strerror(errnum));
     error->code = code_of_errno(errnum);
     error->errnum = errnum;
     return -1;
@@ -60,7 +60,7 @@ int error_prefix(struct error *error, const char *format, ...)
     va_end(arguments);
     size_t used_bytes = size < 0 ? 0 : (size_t)size;
     if (used_bytes < sizeof(text))
-        (void)snprintf(text + used_bytes, sizeof(text) - used_bytes, ": %s", error->message);
+        snprintf(text + used_bytes, sizeof(text) - used_bytes, ": %s", error->message);
     memcpy(error->message, text, sizeof(text));
     return -1;
 }

@@ -5,6 +5,6 @@
 
 _Noreturn void panic(const char *file, int line, const char *what)
 {
-    (void)fprintf(stderr, "shoal: %s:%d: assertion failed: %s\n", file, line, what);
+    fprintf(stderr, "shoal: %s:%d: assertion failed: %s\n", file, line, what);
     abort();
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "model/validation/suggest.h"
 
 /* getopt_long() returns this plus the option's index. It is above every short option letter. */
@@ -73,7 +74,7 @@ static int reject_unknown(const struct cli_arguments *arguments, const char *wor
     if (optopt >= LONG_FIRST)
         return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
-    (void)snprintf(typed, sizeof(typed), "%.*s", (int)length, word);
+    TEXT_FORMAT(typed, "%.*s", (int)length, word);
     if (strcmp(typed, "--token-file") == 0 && arguments_accepts(arguments, "kubeconfig"))
         return error_set(error, ERROR_INVALID,
                          "unknown option --token-file; to reach another node, use --kubeconfig");

@@ -61,12 +61,12 @@ static void print_error(struct cli *cli, const char *text)
     buf_auto_t plain = BUF_INIT;
     output_plain(&plain, text);
     (void)fflush(cli->io.out);
-    (void)fprintf(cli->io.err, "shoal: %s\n", buf_text(&plain));
+    fprintf(cli->io.err, "shoal: %s\n", buf_text(&plain));
 }
 
 void cli_print(struct cli *cli, const char *line)
 {
-    (void)fprintf(cli->io.out, "%s\n", line);
+    fprintf(cli->io.out, "%s\n", line);
 }
 
 int cli_fail(struct cli *cli, const struct error *error)
@@ -90,7 +90,6 @@ int cli_usage_error(struct cli *cli, const struct cli_arguments *arguments, cons
 
 static bool offer_name(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     model_nearest_offer(context, command->name);
     return true;
 }
@@ -131,7 +130,6 @@ struct command_search {
 
 static bool match_command(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     struct command_search *search = context;
     const char *rest = cli_name_in_group(command->name, search->name);
     if (strcmp(command->name, search->name) == 0)
@@ -188,9 +186,9 @@ static int report_no_command(struct cli *cli, const struct command_match *match,
         help_group(cli, buf_text(&match->name));
         return CLI_OK;
     }
-    (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s",
-                    buf_text(&match->name), buf_text(&match->subcommands));
-    (void)cli_fail(cli, &error);
+    error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s", buf_text(&match->name),
+              buf_text(&match->subcommands));
+    cli_fail(cli, &error);
     return CLI_USAGE;
 }
 
@@ -276,7 +274,7 @@ static int run(struct cli *cli, int argc, char **argv)
         return CLI_USAGE;
     }
     if (cli_flag(&before, "version", false)) {
-        (void)fprintf(cli->io.out, "shoal %s\n", cli->program->version);
+        fprintf(cli->io.out, "shoal %s\n", cli->program->version);
         return CLI_OK;
     }
     if (before.operands_count == 0) {
@@ -290,7 +288,7 @@ static int run(struct cli *cli, int argc, char **argv)
 int cli_main(const struct cli_program *program, const struct cli_io *io, int argc, char **argv)
 {
     struct cli cli = {.program = program, .io = *io};
-    (void)signal(SIGPIPE, SIG_IGN); /* Report a lost connection as an error. */
+    signal(SIGPIPE, SIG_IGN); /* Report a lost connection as an error. */
     int code = run(&cli, argc, argv);
     cli_disconnect(&cli);
     return output_finish(&cli, code);

@@ -18,13 +18,13 @@ struct writer {
 static void words_of_option(FILE *out, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++)
-        (void)fprintf(out, "--%s ", options->name);
+        fprintf(out, "--%s ", options->name);
 }
 
 static void words_of_kinds(FILE *out)
 {
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
-        (void)fprintf(out, "%s ", model_kind_info((enum model_kind)kind)->plural);
+        fprintf(out, "%s ", model_kind_info((enum model_kind)kind)->plural);
 }
 
 /* Returns true the first time that it gets this prefix of `text`. */
@@ -40,11 +40,10 @@ static bool is_new(struct writer *writer, const char *text, size_t length)
 
 static bool next_word(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     struct writer *writer = context;
     const char *rest = cli_name_in_group(command->name, writer->group);
     if (rest != NULL && is_new(writer, rest, strcspn(rest, " ")))
-        (void)fprintf(writer->out, "%.*s ", (int)strcspn(rest, " "), rest);
+        fprintf(writer->out, "%.*s ", (int)strcspn(rest, " "), rest);
     return true;
 }
 
@@ -65,18 +64,18 @@ static void bash_values(FILE *out, const struct cli_option *options)
         if (options->value == NULL)
             continue;
         if (options->letter != '\0')
-            (void)fprintf(out, "        -%c|--%s) ", options->letter, options->name);
+            fprintf(out, "        -%c|--%s) ", options->letter, options->name);
         else
-            (void)fprintf(out, "        --%s) ", options->name);
+            fprintf(out, "        --%s) ", options->name);
         if (arguments_has_choices(options)) {
             buf_auto_t choices = BUF_INIT;
             buf_append_text(&choices, options->value);
             for (size_t i = 0; i < choices.size_bytes; i++)
                 if (choices.data[i] == '|')
                     choices.data[i] = ' ';
-            (void)fprintf(out, "words='%s' ;;\n", buf_text(&choices));
+            fprintf(out, "words='%s' ;;\n", buf_text(&choices));
         } else {
-            (void)fputs("words='' ;;\n", out);
+            fputs("words='' ;;\n", out);
         }
     }
 }
@@ -84,39 +83,37 @@ static void bash_values(FILE *out, const struct cli_option *options)
 static void bash_operands(const struct writer *writer, const struct cli_command *command)
 {
     FILE *out = writer->out;
-    (void)fputs("      words='", out);
+    fputs("      words='", out);
     if (command->operands == CLI_OPERANDS_KINDS)
         words_of_kinds(out);
     else if (command->operands == CLI_OPERANDS_COMMANDS)
         words_of_group(writer->cli, out, "");
     else if (command->operands == CLI_OPERANDS_SHELLS)
-        (void)fputs("bash zsh fish", out);
-    (void)fputs("'\n", out);
+        fputs("bash zsh fish", out);
+    fputs("'\n", out);
 }
 
 static bool bash_command(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     const struct writer *writer = context;
     FILE *out = writer->out;
-    (void)fprintf(out, "    '%s')\n", command->name);
+    fprintf(out, "    '%s')\n", command->name);
     bash_operands(writer, command);
-    (void)fputs("      options='", out);
+    fputs("      options='", out);
     words_of_option(out, command->options);
     if (command->remote)
         words_of_option(out, cli_options_remote);
     words_of_option(out, cli_options_help);
-    (void)fputs("'\n      case $previous in\n", out);
+    fputs("'\n      case $previous in\n", out);
     bash_values(out, command->options);
     if (command->remote)
         bash_values(out, cli_options_remote);
-    (void)fputs("      esac ;;\n", out);
+    fputs("      esac ;;\n", out);
     return true;
 }
 
 static bool bash_groups(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     struct writer *writer = context;
     const char *name = command->name;
     for (const char *end = strchr(name, ' '); end != NULL; end = strchr(end + 1, ' ')) {
@@ -124,9 +121,9 @@ static bool bash_groups(void *context, const char *heading, const struct cli_com
         if (!is_new(writer, name, (size_t)(end - name)))
             continue;
         buf_printf(&group, "%.*s", (int)(end - name), name);
-        (void)fprintf(writer->out, "    '%s') words='", buf_text(&group));
+        fprintf(writer->out, "    '%s') words='", buf_text(&group));
         words_of_group(writer->cli, writer->out, buf_text(&group));
-        (void)fputs("' ;;\n", writer->out);
+        fputs("' ;;\n", writer->out);
     }
     return true;
 }
@@ -134,32 +131,32 @@ static bool bash_groups(void *context, const char *heading, const struct cli_com
 static void write_bash(const struct cli *cli, FILE *out)
 {
     struct writer writer = {.cli = cli, .out = out};
-    (void)fputs("# bash completion of shoal: source <(shoal completion bash)\n"
-                "_shoal() {\n"
-                "  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
-                "  local command='' words='' options='' i\n"
-                "  for (( i = 1; i <= COMP_CWORD; i++ )); do\n"
-                "    [[ ${COMP_WORDS[i]} != -* ]] || break\n"
-                "    case $command in\n"
-                "    '') words='",
-                out);
+    fputs("# bash completion of shoal: source <(shoal completion bash)\n"
+          "_shoal() {\n"
+          "  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
+          "  local command='' words='' options='' i\n"
+          "  for (( i = 1; i <= COMP_CWORD; i++ )); do\n"
+          "    [[ ${COMP_WORDS[i]} != -* ]] || break\n"
+          "    case $command in\n"
+          "    '') words='",
+          out);
     words_of_group(cli, out, "");
-    (void)fputs("' ;;\n", out);
+    fputs("' ;;\n", out);
     cli_each_command(cli, bash_groups, &writer);
-    (void)fputs("    *) break ;;\n"
-                "    esac\n"
-                "    (( i < COMP_CWORD )) || break\n"
-                "    command+=${command:+ }${COMP_WORDS[i]} words=''\n"
-                "  done\n"
-                "  [[ -n $words ]] || case $command in\n",
-                out);
+    fputs("    *) break ;;\n"
+          "    esac\n"
+          "    (( i < COMP_CWORD )) || break\n"
+          "    command+=${command:+ }${COMP_WORDS[i]} words=''\n"
+          "  done\n"
+          "  [[ -n $words ]] || case $command in\n",
+          out);
     cli_each_command(cli, bash_command, &writer);
-    (void)fputs("  esac\n"
-                "  [[ $current != -* ]] || words=$options\n"
-                "  COMPREPLY=( $(compgen -W \"$words\" -- \"$current\") )\n"
-                "}\n"
-                "complete -o default -F _shoal shoal\n",
-                out);
+    fputs("  esac\n"
+          "  [[ $current != -* ]] || words=$options\n"
+          "  COMPREPLY=( $(compgen -W \"$words\" -- \"$current\") )\n"
+          "}\n"
+          "complete -o default -F _shoal shoal\n",
+          out);
     buf_fini(&writer.seen);
 }
 
@@ -170,28 +167,28 @@ static void fish_text(FILE *out, const char *text)
 {
     for (; *text != '\0'; text++) {
         if (*text == '\'' || *text == '\\')
-            (void)fputc('\\', out);
-        (void)fputc(*text, out);
+            fputc('\\', out);
+        fputc(*text, out);
     }
 }
 
 static void fish_options(FILE *out, const char *condition, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++) {
-        (void)fprintf(out, "complete -c shoal -n '%s' -l %s", condition, options->name);
+        fprintf(out, "complete -c shoal -n '%s' -l %s", condition, options->name);
         if (options->letter != '\0')
-            (void)fprintf(out, " -s %c", options->letter);
+            fprintf(out, " -s %c", options->letter);
         if (arguments_has_choices(options)) {
-            (void)fputs(" -x -a '", out);
+            fputs(" -x -a '", out);
             for (const char *c = options->value; *c != '\0'; c++)
-                (void)fputc(*c == '|' ? ' ' : *c, out);
-            (void)fputc('\'', out);
+                fputc(*c == '|' ? ' ' : *c, out);
+            fputc('\'', out);
         } else if (options->value != NULL) {
-            (void)fputs(strcmp(options->value, "FILE") == 0 ? " -r -F" : " -x", out);
+            fputs(strcmp(options->value, "FILE") == 0 ? " -r -F" : " -x", out);
         }
-        (void)fputs(" -d '", out);
+        fputs(" -d '", out);
         fish_text(out, options->help);
-        (void)fputs("'\n", out);
+        fputs("'\n", out);
     }
 }
 
@@ -201,38 +198,37 @@ static void fish_name(FILE *out, const struct cli_command *command)
     const char *word = command->name;
     for (int position = 1; *word != '\0'; position++) {
         const size_t length = strcspn(word, " ");
-        (void)fprintf(out, "complete -c shoal -n '__shoal_at %d; and __shoal_in %.*s' -a %.*s",
-                      position, (int)(word - command->name), command->name, (int)length, word);
+        fprintf(out, "complete -c shoal -n '__shoal_at %d; and __shoal_in %.*s' -a %.*s", position,
+                (int)(word - command->name), command->name, (int)length, word);
         word += length + (word[length] == ' ');
         if (*word == '\0') {
-            (void)fputs(" -d '", out);
+            fputs(" -d '", out);
             fish_text(out, command->summary);
-            (void)fputc('\'', out);
+            fputc('\'', out);
         }
-        (void)fputc('\n', out);
+        fputc('\n', out);
     }
 }
 
 static bool fish_command(void *context, const char *heading, const struct cli_command *command)
 {
-    (void)heading;
     const struct writer *writer = context;
     FILE *out = writer->out;
     buf_auto_t condition = BUF_INIT;
     buf_printf(&condition, "__shoal_in %s", command->name);
     fish_name(out, command);
     if (command->operands == CLI_OPERANDS_KINDS) {
-        (void)fprintf(out, "complete -c shoal -n '%s' -a '", buf_text(&condition));
+        fprintf(out, "complete -c shoal -n '%s' -a '", buf_text(&condition));
         words_of_kinds(out);
-        (void)fputs("'\n", out);
+        fputs("'\n", out);
     } else if (command->operands == CLI_OPERANDS_COMMANDS) {
-        (void)fprintf(out, "complete -c shoal -n '%s' -a '", buf_text(&condition));
+        fprintf(out, "complete -c shoal -n '%s' -a '", buf_text(&condition));
         words_of_group(writer->cli, out, "");
-        (void)fputs("'\n", out);
+        fputs("'\n", out);
     } else if (command->operands == CLI_OPERANDS_SHELLS) {
-        (void)fprintf(out, "complete -c shoal -n '%s' -a 'bash zsh fish'\n", buf_text(&condition));
+        fprintf(out, "complete -c shoal -n '%s' -a 'bash zsh fish'\n", buf_text(&condition));
     } else if (command->operands == CLI_OPERANDS_FILES) {
-        (void)fprintf(out, "complete -c shoal -n '%s' -F\n", buf_text(&condition));
+        fprintf(out, "complete -c shoal -n '%s' -F\n", buf_text(&condition));
     }
     fish_options(out, buf_text(&condition), command->options);
     if (command->remote)
@@ -244,21 +240,21 @@ static bool fish_command(void *context, const char *heading, const struct cli_co
 static void write_fish(const struct cli *cli, FILE *out)
 {
     struct writer writer = {.cli = cli, .out = out};
-    (void)fputs("# fish completion of shoal: shoal completion fish | source\n"
-                "function __shoal_at # so many words are there\n"
-                "    test (count (commandline -opc)) -eq $argv[1]\n"
-                "end\n"
-                "function __shoal_in # they begin with shoal and these\n"
-                "    set -l words (commandline -opc)\n"
-                "    set -e words[1]\n"
-                "    for word in $argv\n"
-                "        test \"$words[1]\" = $word; or return 1\n"
-                "        set -e words[1]\n"
-                "    end\n"
-                "    return 0\n"
-                "end\n"
-                "complete -c shoal -f\n",
-                out);
+    fputs("# fish completion of shoal: shoal completion fish | source\n"
+          "function __shoal_at # so many words are there\n"
+          "    test (count (commandline -opc)) -eq $argv[1]\n"
+          "end\n"
+          "function __shoal_in # they begin with shoal and these\n"
+          "    set -l words (commandline -opc)\n"
+          "    set -e words[1]\n"
+          "    for word in $argv\n"
+          "        test \"$words[1]\" = $word; or return 1\n"
+          "        set -e words[1]\n"
+          "    end\n"
+          "    return 0\n"
+          "end\n"
+          "complete -c shoal -f\n",
+          out);
     cli_each_command(cli, fish_command, &writer);
 }
 
@@ -269,9 +265,9 @@ static int run_completion(struct cli *cli, const struct cli_arguments *arguments
     const char *shell = cli_operands_count(arguments) == 1 ? cli_operand(arguments, 0) : "";
     FILE *out = cli->io.out;
     if (strcmp(shell, "zsh") == 0)
-        (void)fputs("# zsh completion of shoal: source <(shoal completion zsh)\n"
-                    "autoload -U +X bashcompinit && bashcompinit\n",
-                    out);
+        fputs("# zsh completion of shoal: source <(shoal completion zsh)\n"
+              "autoload -U +X bashcompinit && bashcompinit\n",
+              out);
     if (strcmp(shell, "bash") == 0 || strcmp(shell, "zsh") == 0)
         write_bash(cli, out);
     else if (strcmp(shell, "fish") == 0)

@@ -17,10 +17,10 @@ static int ask_user(struct cli *cli, struct error *error)
                          "not confirmed, because there is no terminal to ask on; add --yes to "
                          "continue anyway");
     (void)fflush(cli->io.out);
-    (void)fputs("Continue? [y/N] ", cli->io.err);
+    fputs("Continue? [y/N] ", cli->io.err);
     (void)fflush(cli->io.err);
     if (fgets(line, sizeof(line), cli->io.in) == NULL)
-        (void)fputc('\n', cli->io.err);
+        fputc('\n', cli->io.err);
     line[strcspn(line, "\r\n")] = '\0';
     if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
         return 0;
@@ -56,12 +56,12 @@ static int ask_about_warnings(void *context, const struct client_response *respo
         /* The agent omits warnings if there are too many. */
         if ((is_harm(warning) || harms_count == 0) && !output_warning_is_settled(cli, warning)) {
             output_warning(cli, warning);
-            (void)json_object_set_new_nocheck(shown, warning, json_true());
+            json_object_set_new_nocheck(shown, warning, json_true());
         }
     }
     int result = json_object_size(shown) > 0 ? ask_user(cli, error) : 0;
     if (result == 0)
-        (void)json_object_update(cli->confirmed, shown);
+        json_object_update(cli->confirmed, shown);
     return result;
 }
 

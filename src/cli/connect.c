@@ -74,9 +74,9 @@ static void reject_local_agent(const struct cli_command *command, struct error *
     if (command->acts_on_one_node)
         (void)require_context(command, error);
     else
-        (void)error_set(error, ERROR_NOT_FOUND,
-                        "no cluster is configured: create one with `shoal node add`, or see "
-                        "`shoal help kubeconfig merge`");
+        error_set(error, ERROR_NOT_FOUND,
+                  "no cluster is configured: create one with `shoal node add`, or see "
+                  "`shoal help kubeconfig merge`");
 }
 
 static void choose(const struct cli *cli, const struct cli_arguments *arguments,
@@ -88,10 +88,10 @@ static void choose(const struct cli *cli, const struct cli_arguments *arguments,
     const char *context = cli_value(arguments, "context");
     (void)cli_default_kubeconfig(cli, &paths);
     if ((file != NULL || context != NULL) && cli_value(arguments, "server") != NULL) {
-        (void)error_set(&target->error, ERROR_INVALID,
-                        "--server cannot be combined with --kubeconfig or --context");
+        error_set(&target->error, ERROR_INVALID,
+                  "--server cannot be combined with --kubeconfig or --context");
     } else if (file != NULL && access(file, R_OK) < 0) {
-        (void)error_set_errno(&target->error, errno, "cannot read %s", file);
+        error_set_errno(&target->error, errno, "cannot read %s", file);
     } else if (file != NULL || context != NULL) {
         if (use_kubeconfig(target, file != NULL ? file : buf_text(&paths), context) == 0 &&
             arguments->command->acts_on_one_node)
@@ -141,7 +141,7 @@ int cli_require_agent_code(const struct cli *cli, struct error *error)
 static void report_wait(void *context, const char *reason)
 {
     const struct cli *cli = context;
-    (void)fprintf(cli->io.err, "Waiting: %s\n", reason);
+    fprintf(cli->io.err, "Waiting: %s\n", reason);
 }
 
 static int get_id_token(struct cli *cli, bool starts_over, struct error *error)
@@ -158,9 +158,9 @@ int cli_log_in(struct cli *cli, struct error *error)
         return get_id_token(cli, true, error);
     *error = cli->target->error;
     if (error->code == ERROR_NONE)
-        (void)error_set(error, ERROR_INVALID,
-                        "this context does not use single sign-on; ask an administrator for the "
-                        "output of `shoal kubeconfig --oidc`");
+        error_set(error, ERROR_INVALID,
+                  "this context does not use single sign-on; ask an administrator for the "
+                  "output of `shoal kubeconfig --oidc`");
     return -1;
 }
 

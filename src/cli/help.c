@@ -10,15 +10,14 @@
 
 static void heading(const struct cli *cli, FILE *out, const char *text)
 {
-    (void)fprintf(out, "\n%s%s%s\n", output_tone(cli, TONE_BOLD), text,
-                  output_tone(cli, TONE_NONE));
+    fprintf(out, "\n%s%s%s\n", output_tone(cli, TONE_BOLD), text, output_tone(cli, TONE_NONE));
 }
 
 static void summarize(const struct cli *cli, FILE *out, int width,
                       const struct cli_command *command)
 {
-    (void)fprintf(out, "  %s%-*s%s%s\n", output_tone(cli, TONE_BOLD), width, command->name,
-                  output_tone(cli, TONE_NONE), command->summary);
+    fprintf(out, "  %s%-*s%s%s\n", output_tone(cli, TONE_BOLD), width, command->name,
+            output_tone(cli, TONE_NONE), command->summary);
 }
 
 static void show_option(FILE *out, const struct cli_option *option)
@@ -32,10 +31,10 @@ static void show_option(FILE *out, const struct cli_option *option)
     if (option->value != NULL)
         buf_printf(&left, " %s", option->value);
     if (left.size_bytes >= OPTION_COLUMN)
-        (void)fprintf(out, "  %s\n  %*s", buf_text(&left), OPTION_COLUMN, "");
+        fprintf(out, "  %s\n  %*s", buf_text(&left), OPTION_COLUMN, "");
     else
-        (void)fprintf(out, "  %-*s", OPTION_COLUMN, buf_text(&left));
-    (void)fprintf(out, "%s\n", option->help);
+        fprintf(out, "  %-*s", OPTION_COLUMN, buf_text(&left));
+    fprintf(out, "%s\n", option->help);
 }
 
 static void show_options(FILE *out, const struct cli_option *options)
@@ -49,16 +48,16 @@ static void show_options(FILE *out, const struct cli_option *options)
 void help_overview(const struct cli *cli, FILE *out)
 {
     static const struct cli_command *const first[] = {CLI_FIRST_COMMANDS(COMMAND_POINTER)};
-    (void)fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
+    fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
     heading(cli, out, "Usage: shoal COMMAND [OPTIONS]");
     for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
         summarize(cli, out, FIRST_COLUMN, first[i]);
     heading(cli, out, "More help");
-    (void)fputs("  shoal help COMMAND  Options and examples\n"
-                "  shoal help GROUP    node, image, volume, backup, alert, access, key or rollout\n"
-                "  shoal help admin    " CLI_HEADING_ADMIN "\n"
-                "  shoal help all      Every command\n",
-                out);
+    fputs("  shoal help COMMAND  Options and examples\n"
+          "  shoal help GROUP    node, image, volume, backup, alert, access, key or rollout\n"
+          "  shoal help admin    " CLI_HEADING_ADMIN "\n"
+          "  shoal help all      Every command\n",
+          out);
 }
 
 struct listing {
@@ -88,7 +87,7 @@ void help_group(const struct cli *cli, const char *group)
 
 static void help_all(const struct cli *cli)
 {
-    (void)fputs("Usage: shoal COMMAND [OPTIONS]\n", cli->io.out);
+    fputs("Usage: shoal COMMAND [OPTIONS]\n", cli->io.out);
     help_group(cli, "");
     heading(cli, cli->io.out, "Connection options");
     show_options(cli->io.out, cli_options_remote);
@@ -98,19 +97,19 @@ static void show_indented(FILE *out, const char *text)
 {
     while (*text != '\0') {
         size_t length = strcspn(text, "\n");
-        (void)fprintf(out, "%s%.*s\n", length > 0 ? "  " : "", (int)length, text);
+        fprintf(out, "%s%.*s\n", length > 0 ? "  " : "", (int)length, text);
         text += length + (text[length] == '\n');
     }
 }
 
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out)
 {
-    (void)fprintf(out, "%sshoal %s%s: %s\n", output_tone(cli, TONE_BOLD), command->name,
-                  output_tone(cli, TONE_NONE), command->summary);
+    fprintf(out, "%sshoal %s%s: %s\n", output_tone(cli, TONE_BOLD), command->name,
+            output_tone(cli, TONE_NONE), command->summary);
     heading(cli, out, "Usage");
-    (void)fprintf(out, "  shoal %s%s%s [OPTIONS]\n", command->name,
-                  command->synopsis[0] != '\0' ? " " : "", command->synopsis);
-    (void)fputc('\n', out);
+    fprintf(out, "  shoal %s%s%s [OPTIONS]\n", command->name,
+            command->synopsis[0] != '\0' ? " " : "", command->synopsis);
+    fputc('\n', out);
     show_indented(out, command->description);
     heading(cli, out, "Options");
     show_options(out, command->options);

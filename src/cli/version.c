@@ -13,19 +13,19 @@ static int run_version(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     struct error error = ERROR_INIT;
     json_auto_t *json = NULL;
-    (void)fprintf(cli->io.out, "shoal %s\n", cli->program->version);
+    fprintf(cli->io.out, "shoal %s\n", cli->program->version);
     if (cli->program->print_build != NULL)
         cli->program->print_build(cli->io.out);
     if (cli_flag(arguments, "client", false))
         return CLI_OK;
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         client_get(client, "/version", &json, &error) < 0) {
-        (void)fprintf(cli->io.out, "agent: none (%s)\n", error.message);
+        fprintf(cli->io.out, "agent: none (%s)\n", error.message);
         return CLI_OK;
     }
     buf_auto_t version = BUF_INIT;
     output_plain(&version, json_text(json_object_get(json, "shoalVersion")));
-    (void)fprintf(cli->io.out, "agent: shoal %s\n", buf_text(&version));
+    fprintf(cli->io.out, "agent: shoal %s\n", buf_text(&version));
     return CLI_OK;
 }
 

@@ -402,7 +402,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
     };
     if ((agent.data_dir != NULL && agent.data_dir[0] != '/') ||
         (agent.run_dir != NULL && agent.run_dir[0] != '/')) {
-        (void)error_set(&error, ERROR_INVALID, "--data-dir and --run-dir must be absolute paths");
+        error_set(&error, ERROR_INVALID, "--data-dir and --run-dir must be absolute paths");
         return cli_fail(cli, &error);
     }
     int code = CLI_OK;
@@ -424,12 +424,12 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         add_each(arguments, "label", AGENT_LABELS_MAX, add_label, &agent, &pieces, &error) < 0)
         code = cli_usage_error(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {
-        (void)error_set(&error, ERROR_DENIED,
-                        "the agent must run as root to create namespaces, mounts and cgroups");
+        error_set(&error, ERROR_DENIED,
+                  "the agent must run as root to create namespaces, mounts and cgroups");
         code = cli_fail(cli, &error);
     } else if (code == CLI_OK &&
                (capabilities_check(&error) < 0 || agent_run(&agent, &error) < 0)) {
-        (void)fputs(agent_error_prefix(), stderr);
+        fputs(agent_error_prefix(), stderr);
         code = cli_fail(cli, &error);
     }
     for (size_t i = 0; i < pieces.count; i++)

@@ -55,15 +55,13 @@ void build_info_print(FILE *out)
         {"zlib", zlibVersion()},
         {"zstd", ZSTD_versionString()},
     };
-    (void)fprintf(out, "commit: %s\nlibraries:\n", build_commit);
+    fprintf(out, "commit: %s\nlibraries:\n", build_commit);
     for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
-        (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+        fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
 #ifdef SHOAL_STATIC
     /* A distribution's security fixes often change only the version of its package. */
-    (void)fprintf(out, "packages:%s\n%s", sizeof(LINKED_PACKAGES) > 1 ? "" : " unknown",
-                  LINKED_PACKAGES);
+    fprintf(out, "packages:%s\n%s", sizeof(LINKED_PACKAGES) > 1 ? "" : " unknown", LINKED_PACKAGES);
 #else
-    (void)fputs("packages: those of the host, whose shared libraries may be newer than shown\n",
-                out);
+    fputs("packages: those of the host, whose shared libraries may be newer than shown\n", out);
 #endif
 }

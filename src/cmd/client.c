@@ -26,9 +26,9 @@ static void print_build(FILE *out)
         {"openssl", OpenSSL_version(OPENSSL_VERSION_STRING)},
         {"zlib", zlibVersion()},
     };
-    (void)fprintf(out, "build: " CLIENT_BUILD "\ncommit: %s\nlibraries:\n", build_commit);
+    fprintf(out, "build: " CLIENT_BUILD "\ncommit: %s\nlibraries:\n", build_commit);
     for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
-        (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+        fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
 }
 
 static bool runs_on_node(void)

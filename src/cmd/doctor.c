@@ -18,6 +18,7 @@
 
 #include "agent/agent.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "network/host_address.h"
 #include "network/podnet.h"
@@ -50,7 +51,7 @@ static enum finding check_kernel(struct report *report)
 {
     struct utsname name;
     int major = 0, minor = 0;
-    (void)uname(&name);
+    uname(&name);
     buf_printf(&report->text, "%s %s on %s", name.sysname, name.release, name.machine);
     if (sscanf(name.release, "%d.%d", &major, &minor) == 2 &&
         (major > KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor >= KERNEL_MINOR_MIN)))
@@ -120,8 +121,8 @@ static void advise_modules(struct report *report, bool is_denied, const char *na
 {
     struct utsname name;
     char path[PATH_MAX];
-    (void)uname(&name);
-    (void)snprintf(path, sizeof(path), "/lib/modules/%s", name.release);
+    uname(&name);
+    TEXT_FORMAT(path, "/lib/modules/%s", name.release);
     if (is_denied)
         buf_append_text(&report->advice, PRIVILEGED_ADVICE);
     else if (access("/lib/modules", F_OK) < 0)
@@ -190,10 +191,10 @@ static enum finding check_network(struct report *report)
         _exit(code);
     }
     int status = 1;
-    (void)close(ends[1]);
+    close(ends[1]);
     if (read(ends[0], message, sizeof(message) - 1) < 0 || waitpid(child, &status, 0) < 0)
         status = 1;
-    (void)close(ends[0]);
+    close(ends[0]);
     if (status == 0)
         return check_address(report);
     buf_printf(&report->text, "%s", message);
@@ -210,7 +211,7 @@ static bool is_port_in_use(int type, uint16_t port)
     bool taken = bind(fd, &at.sa, sizeof(at)) < 0 && errno == EADDRINUSE;
     if (!taken && type == SOCK_STREAM)
         taken = listen(fd, 1) < 0 && errno == EADDRINUSE;
-    (void)close(fd);
+    close(fd);
     return taken;
 }
 
@@ -311,8 +312,7 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_value(arguments, "image") != NULL && !cli_flag(arguments, "gpu", false))
         return cli_usage_error(cli, arguments, "--image requires --gpu");
     if (geteuid() != 0) {
-        (void)error_set(&error, ERROR_DENIED,
-                        "the host checks require root: run `sudo shoal doctor`");
+        error_set(&error, ERROR_DENIED, "the host checks require root: run `sudo shoal doctor`");
         return cli_fail(cli, &error);
     }
     if (cli_flag(arguments, "gpu", false))

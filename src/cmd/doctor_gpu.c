@@ -28,7 +28,7 @@ print_finding(struct cli *cli, const char *status, const char *name, const char 
 static void print_gpus(struct cli *cli, const struct device_table *table)
 {
     struct utsname system;
-    (void)uname(&system);
+    uname(&system);
     print_finding(cli, "ok", "host", "Shoal %s (%s), Linux %s on %s", SHOAL_VERSION, build_commit,
                   system.release, ARCHITECTURE);
     if (table->driver_version[0] != '\0')

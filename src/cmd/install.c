@@ -111,7 +111,7 @@ static int await_agent(const char *run_dir, struct error *error)
         if (waited_ms % ACTIVE_CHECK_MS == ACTIVE_CHECK_MS - PAUSE_MS)
             runs =
                 program_run("systemctl --quiet is-active shoal", PROGRAM_SHOW_ALL, &ignored) == 0;
-        (void)nanosleep(&pause, NULL);
+        nanosleep(&pause, NULL);
     }
     (void)program_run(
         "journalctl --unit=shoal _COMM=shoal --lines=3 --output=cat --no-pager --quiet",
@@ -162,8 +162,8 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
     if (agent_check_join(arguments, &error) < 0)
         return cli_usage_error(cli, arguments, "%s", error.message);
     if (geteuid() != 0) {
-        (void)error_set(&error, ERROR_DENIED,
-                        "installing the service requires root: sudo ./shoal install");
+        error_set(&error, ERROR_DENIED,
+                  "installing the service requires root: sudo ./shoal install");
         return cli_fail(cli, &error);
     }
     if (install_files(arguments, &error) < 0 || installation_read(&installation, &error) < 0 ||

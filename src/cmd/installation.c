@@ -32,7 +32,7 @@ static int finish_file(int fd, const char *temporary, const char *path, struct e
 static int begin_file(const char *path, mode_t mode, char temporary[static PATH_MAX],
                       struct error *error)
 {
-    (void)snprintf(temporary, PATH_MAX, "%s.new", path);
+    snprintf(temporary, PATH_MAX, "%s.new", path);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
     if (fd < 0 || fchmod(fd, mode) < 0)
         return error_set_errno(error, errno, "cannot write %s", path);
@@ -48,7 +48,7 @@ int installation_write(const char *path, const void *data, size_t size_bytes, mo
         return -1;
     if (write(fd, data, size_bytes) != (ssize_t)size_bytes) {
         int code = errno;
-        (void)close(fd);
+        close(fd);
         (void)unlink(temporary);
         return error_set_errno(error, code, "cannot write %s", path);
     }
@@ -70,12 +70,12 @@ int installation_copy(const char *from, const char *to, mode_t mode, struct erro
     while (fd >= 0 && done < source.st_size)
         if (sendfile(fd, source_fd, &done, (size_t)(source.st_size - done)) <= 0)
             break;
-    (void)close(source_fd);
+    close(source_fd);
     if (fd < 0)
         return result;
     if (done == source.st_size)
         return finish_file(fd, temporary, to, error);
-    (void)close(fd);
+    close(fd);
     (void)unlink(temporary);
     return error_set(error, ERROR_IO, "cannot copy %s to %s", from, to);
 }
@@ -141,8 +141,8 @@ int installation_read(struct installation *installation, struct error *error)
         size_t used = continued ? strlen(installation->text) : 0;
         if (!continued && !string_has_prefix(start, FLAGS_VARIABLE))
             continue;
-        (void)snprintf(installation->text + used, sizeof(installation->text) - used, "%s",
-                       continued ? start : start + strlen(FLAGS_VARIABLE));
+        snprintf(installation->text + used, sizeof(installation->text) - used, "%s",
+                 continued ? start : start + strlen(FLAGS_VARIABLE));
         continued = strstr(line, "\\\n") != NULL;
     }
     (void)fclose(file);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "os/file.h"
 
@@ -18,7 +19,7 @@ int agent_connect(const char *run_dir)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s/shoal.sock", run_dir);
+    TEXT_FORMAT(address.sun_path, "%s/shoal.sock", run_dir);
     if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
         return fd;
     fd_close(fd);

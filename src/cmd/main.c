@@ -23,8 +23,8 @@ static int drop_removed_option(int argc, char **argv)
         memmem(saved.text, sizeof(saved.text), removed, strlen(removed)) == NULL)
         return argc;
     int kept = 2;
-    (void)fprintf(stderr, "Warning: %s was removed and has no effect; delete it from " FLAGS "\n",
-                  removed);
+    fprintf(stderr, "Warning: %s was removed and has no effect; delete it from " FLAGS "\n",
+            removed);
     for (int i = kept; i < argc; i++)
         if (strncmp(argv[i], removed, strlen(removed)) != 0)
             argv[kept++] = argv[i];

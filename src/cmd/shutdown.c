@@ -40,9 +40,8 @@ static int run_shutdown(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct installation installation;
-    (void)arguments;
     if (geteuid() != 0) {
-        (void)error_set(&error, ERROR_DENIED, "stopping pods requires root: sudo shoal shutdown");
+        error_set(&error, ERROR_DENIED, "stopping pods requires root: sudo shoal shutdown");
         return cli_fail(cli, &error);
     }
     /* The cleanup stops the pods if no agent did. */

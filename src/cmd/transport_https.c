@@ -102,7 +102,7 @@ static void receive(struct stream *stream)
     } else if (size_bytes != HTTP_STREAM_AGAIN) {
         bool failed = error.code != ERROR_NONE;
         if (failed)
-            (void)error_prefix(&error, "lost the connection to %s", stream->authority);
+            error_prefix(&error, "lost the connection to %s", stream->authority);
         https_close(stream);
         stream->callbacks.on_closed(stream->callbacks.context, failed ? &error : NULL);
     }

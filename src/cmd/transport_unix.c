@@ -68,7 +68,6 @@ static int explain_connect(const char *path, int status, struct error *error)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
     struct stream *stream = handle->data;
-    (void)suggested_bytes;
     *buffer = uv_buf_init(stream->buffer, sizeof(stream->buffer));
 }
 
@@ -83,9 +82,8 @@ static void on_read(uv_stream_t *handle, ssize_t size_bytes, const uv_buf_t *buf
     } else if (size_bytes == UV_EOF) {
         close_stream(stream, stream->error.code != ERROR_NONE ? &stream->error : NULL);
     } else if (size_bytes < 0) {
-        (void)error_set(&error, ERROR_UNAVAILABLE,
-                        "lost the connection to the agent at unix:%s: %s", stream->endpoint->path,
-                        uv_strerror((int)size_bytes));
+        error_set(&error, ERROR_UNAVAILABLE, "lost the connection to the agent at unix:%s: %s",
+                  stream->endpoint->path, uv_strerror((int)size_bytes));
         close_stream(stream, &error);
     }
 }
@@ -109,7 +107,6 @@ static int unix_open(void *context, const struct cli_stream_callbacks *callbacks
 {
     const struct endpoint *endpoint = context;
     struct stream *stream = MEM_NEW(struct stream);
-    (void)error;
     stream->endpoint = endpoint;
     stream->callbacks = *callbacks;
     ASSERT(uv_pipe_init(endpoint->loop, &stream->pipe, 0) == 0);
@@ -137,9 +134,9 @@ static void on_written(uv_write_t *write, int status)
     if (uv_is_closing((uv_handle_t *)&stream->pipe))
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
-        (void)error_set(&stream->error, ERROR_UNAVAILABLE,
-                        "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
-                        uv_strerror(status));
+        error_set(&stream->error, ERROR_UNAVAILABLE,
+                  "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
+                  uv_strerror(status));
     if (status < 0 || !stream->full || stream->callbacks.on_writable == NULL ||
         uv_stream_get_write_queue_size((uv_stream_t *)&stream->pipe) >= WRITABLE_BYTES)
         return;
@@ -159,9 +156,9 @@ static void unix_write(void *context, struct bytes data)
     if (uv_is_closing((uv_handle_t *)&stream->pipe))
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
-        (void)error_set(&stream->error, ERROR_UNAVAILABLE,
-                        "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
-                        uv_strerror(status));
+        error_set(&stream->error, ERROR_UNAVAILABLE,
+                  "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
+                  uv_strerror(status));
 }
 
 /* Pauses or resumes reading. Has no effect while connecting. */
@@ -169,7 +166,7 @@ static void unix_pause(void *context, bool paused)
 {
     struct stream *stream = context;
     if (paused)
-        (void)uv_read_stop((uv_stream_t *)&stream->pipe);
+        uv_read_stop((uv_stream_t *)&stream->pipe);
     else
         (void)uv_read_start((uv_stream_t *)&stream->pipe, on_alloc, on_read);
 }

@@ -90,7 +90,7 @@ void sim_break(struct sim *sim, const char *format, ...)
     sim->result->broken = true;
     sim->result->at_ms = sim->now_ms;
     va_start(arguments, format);
-    (void)vsnprintf(sim->result->invariant, sizeof(sim->result->invariant), format, arguments);
+    vsnprintf(sim->result->invariant, sizeof(sim->result->invariant), format, arguments);
     va_end(arguments);
 }
 
@@ -101,7 +101,7 @@ void sim_trace(const struct sim *sim, const char *format, ...)
     if (!sim->options.trace)
         return;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    (void)printf("%7" PRIu64 ".%03" PRIu64 " %s\n", sim->now_ms / 1000, sim->now_ms % 1000, text);
+    printf("%7" PRIu64 ".%03" PRIu64 " %s\n", sim->now_ms / 1000, sim->now_ms % 1000, text);
 }

@@ -74,10 +74,9 @@ static bool parse_number(const char *text, uint64_t max, uint64_t *ret_number)
 
 static int bad_value(const char *option, const char *value)
 {
-    (void)fprintf(
-        stderr,
-        "shoal-sim: --%s: '%s' is not a number in the allowed range; see shoal-sim --help\n",
-        option, value);
+    fprintf(stderr,
+            "shoal-sim: --%s: '%s' is not a number in the allowed range; see shoal-sim --help\n",
+            option, value);
     return 2;
 }
 
@@ -153,7 +152,7 @@ static FILE *open_output(const char *path)
 {
     FILE *file = fopen(path, "we");
     if (file == NULL)
-        (void)fprintf(stderr, "shoal-sim: cannot write %s: %s\n", path, strerror(errno));
+        fprintf(stderr, "shoal-sim: cannot write %s: %s\n", path, strerror(errno));
     else
         (void)setvbuf(file, NULL, _IOLBF, 0); /* Shows the progress of a long run. */
     return file;
@@ -161,10 +160,10 @@ static FILE *open_output(const char *path)
 
 static int bad_faults(const char *value)
 {
-    (void)fprintf(stderr,
-                  "shoal-sim: --faults: '%s' is not swarm, all, none or a list of kinds; see "
-                  "shoal-sim --help\n",
-                  value);
+    fprintf(stderr,
+            "shoal-sim: --faults: '%s' is not swarm, all, none or a list of kinds; see "
+            "shoal-sim --help\n",
+            value);
     return 2;
 }
 
@@ -281,10 +280,10 @@ static int take_option(struct command *command, int id, const char *value)
         command->svg_path = value;
         return -1;
     case HELP:
-        (void)fputs(usage, stdout);
+        fputs(usage, stdout);
         return 0;
     default:
-        (void)fputs("see shoal-sim --help\n", stderr);
+        fputs("see shoal-sim --help\n", stderr);
         return 2;
     }
 }
@@ -293,67 +292,65 @@ static void print_faults(uint32_t faults)
 {
     const char *comma = "";
     if (faults == 0)
-        (void)fputs("none", stdout);
+        fputs("none", stdout);
     for (int i = 0; i < SIM_FAULTS_COUNT; i++)
         if ((faults >> i & 1) != 0) {
-            (void)printf("%s%s", comma, sim_fault_name((enum sim_fault)i));
+            printf("%s%s", comma, sim_fault_name((enum sim_fault)i));
             comma = ",";
         }
 }
 
 static void print_replay(const struct sim_options *options)
 {
-    (void)printf("replay: shoal-sim --nodes %" PRIu32 " --seed %" PRIu64 " --duration %" PRIu32
-                 " --loss %" PRIu32 " --faults ",
-                 options->nodes, options->seed, options->duration_ms / 1000,
-                 options->loss_ppm / 10000);
+    printf("replay: shoal-sim --nodes %" PRIu32 " --seed %" PRIu64 " --duration %" PRIu32
+           " --loss %" PRIu32 " --faults ",
+           options->nodes, options->seed, options->duration_ms / 1000, options->loss_ppm / 10000);
     print_faults(options->faults);
     if (options->writes_max != UINT32_MAX)
-        (void)printf(" --writes %" PRIu32, options->writes_max);
+        printf(" --writes %" PRIu32, options->writes_max);
     if (options->admission)
-        (void)fputs(" --admission", stdout);
+        fputs(" --admission", stdout);
     if (options->run_once)
-        (void)fputs(" --run-once", stdout);
+        fputs(" --run-once", stdout);
     if (options->replicas)
-        (void)fputs(" --replicas", stdout);
+        fputs(" --replicas", stdout);
     if (options->slow)
-        (void)fputs(" --slow", stdout);
+        fputs(" --slow", stdout);
     if (options->csi)
-        (void)fputs(" --csi", stdout);
+        fputs(" --csi", stdout);
     if (options->models)
-        (void)fputs(" --models", stdout);
+        fputs(" --models", stdout);
     if (options->on_demand)
-        (void)fputs(" --on-demand", stdout);
+        fputs(" --on-demand", stdout);
     if (options->gangs)
-        (void)fputs(" --gangs", stdout);
+        fputs(" --gangs", stdout);
     if (options->queue)
-        (void)fputs(" --queue", stdout);
+        fputs(" --queue", stdout);
     if (options->edits)
-        (void)fputs(" --edits", stdout);
+        fputs(" --edits", stdout);
     if (options->history)
-        (void)fputs(" --history", stdout);
+        fputs(" --history", stdout);
     if (options->no_api)
-        (void)fputs(" --no-api", stdout);
-    (void)fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
+        fputs(" --no-api", stdout);
+    fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }
 
 static void print_broken(const struct sim_options *options, const struct sim_result *result)
 {
-    (void)fputs(result->details, stdout);
-    (void)printf("seed %" PRIu64 ": BROKEN at %" PRIu64 ".%03" PRIu64 " s: %s\n", options->seed,
-                 result->at_ms / 1000, result->at_ms % 1000, result->invariant);
+    fputs(result->details, stdout);
+    printf("seed %" PRIu64 ": BROKEN at %" PRIu64 ".%03" PRIu64 " s: %s\n", options->seed,
+           result->at_ms / 1000, result->at_ms % 1000, result->invariant);
     print_replay(options);
 }
 
 static void print_held(const struct sim_options *options, const struct sim_result *result)
 {
-    (void)printf("seed %" PRIu64 ": held: %" PRIu32 " nodes, %" PRIu64 " s virtual, %" PRIu64
-                 " steps, %" PRIu64 " faults, %" PRIu64 " requests, %" PRIu64 " writes, %" PRIu64
-                 " pods, %" PRIu64 " datagrams, settled in %" PRIu64 " s, trace %016" PRIx64 "\n",
-                 options->seed, options->nodes, result->virtual_ms / 1000, result->steps,
-                 result->faults, result->requests, result->writes_acknowledged,
-                 result->pods_started, result->datagrams, result->settled_ms / 1000,
-                 result->trace_hash);
+    printf("seed %" PRIu64 ": held: %" PRIu32 " nodes, %" PRIu64 " s virtual, %" PRIu64
+           " steps, %" PRIu64 " faults, %" PRIu64 " requests, %" PRIu64 " writes, %" PRIu64
+           " pods, %" PRIu64 " datagrams, settled in %" PRIu64 " s, trace %016" PRIx64 "\n",
+           options->seed, options->nodes, result->virtual_ms / 1000, result->steps, result->faults,
+           result->requests, result->writes_acknowledged, result->pods_started, result->datagrams,
+           result->settled_ms / 1000, result->trace_hash);
 }
 
 /* Runs one seed in this process, so that its measurements are available for reports and plots. */
@@ -366,8 +363,8 @@ static bool run_measured(const struct command *command, struct sim_options optio
     if (options.svg != NULL)
         (void)fclose(options.svg);
     if (result.broken)
-        (void)printf("seed %" PRIu64 ": BROKEN at %" PRIu64 ".%03" PRIu64 " s: %s\n", options.seed,
-                     result.at_ms / 1000, result.at_ms % 1000, result.invariant);
+        printf("seed %" PRIu64 ": BROKEN at %" PRIu64 ".%03" PRIu64 " s: %s\n", options.seed,
+               result.at_ms / 1000, result.at_ms % 1000, result.invariant);
     else if (!command->quiet)
         print_held(&options, &result);
     return !result.broken;
@@ -389,7 +386,7 @@ static bool run_one(const struct command *command, struct sim_options options)
     else if (!command->quiet)
         print_held(&options, &result);
     if (broken && !command->no_shrink && !options.trace) {
-        (void)puts("searching for a smaller failing run ...");
+        puts("searching for a smaller failing run ...");
         (void)fflush(stdout);
         sim_shrink(&options, &result);
         print_broken(&options, &result);
@@ -420,12 +417,12 @@ int sim_main(int argc, char **argv)
             return result;
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "shoal-sim: unexpected argument '%s'; see shoal-sim --help\n",
-                      argv[optind]);
+        fprintf(stderr, "shoal-sim: unexpected argument '%s'; see shoal-sim --help\n",
+                argv[optind]);
         return 2;
     }
     if (command.options.queue && command.options.nodes > QUEUE_NODES_MAX) {
-        (void)fprintf(stderr, "shoal-sim: --queue supports at most %d nodes\n", QUEUE_NODES_MAX);
+        fprintf(stderr, "shoal-sim: --queue supports at most %d nodes\n", QUEUE_NODES_MAX);
         return 2;
     }
     if (command.options.script != NULL) {
@@ -433,14 +430,14 @@ int sim_main(int argc, char **argv)
         command.options.loss_ppm = 0; /* Scenario files set their own packet loss. */
     }
     if (command.options.csv != NULL)
-        (void)fputs("seed,virtual_ms,line,name,value\n", command.options.csv);
+        fputs("seed,virtual_ms,line,name,value\n", command.options.csv);
     uint64_t broken_count = 0;
     struct sim_options options = command.options;
     for (uint64_t i = 0; i < command.seeds_count; i++, options.seed++)
         broken_count += !run_one(&command, options);
     if (command.seeds_count > 1)
-        (void)printf("%" PRIu64 " seeds held, %" PRIu64 " broke an invariant\n",
-                     command.seeds_count - broken_count, broken_count);
+        printf("%" PRIu64 " seeds held, %" PRIu64 " broke an invariant\n",
+               command.seeds_count - broken_count, broken_count);
     bool kept = command.options.script == NULL || script_report(command.options.script);
     script_free(command.options.script);
     if (command.options.csv != NULL)

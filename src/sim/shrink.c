@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "sim/sim.h"
 
@@ -18,10 +19,9 @@
 static void died(struct sim_result *result, int status)
 {
     *result = (struct sim_result){.broken = true};
-    (void)snprintf(result->invariant, sizeof(result->invariant),
-                   "an assertion failed in the core (%s %d; see the message above)",
-                   WIFSIGNALED(status) ? "signal" : "exit status",
-                   WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    TEXT_FORMAT(result->invariant, "an assertion failed in the core (%s %d; see the message above)",
+                WIFSIGNALED(status) ? "signal" : "exit status",
+                WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
 static bool read_whole(int fd, void *data, size_t size_bytes)
@@ -40,16 +40,16 @@ void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_
         return;
     }
     if (child == 0) {
-        (void)close(ends[0]);
+        close(ends[0]);
         sim_run(options, ret_result);
         (void)fflush(NULL);
         /* One write(2) is enough, because the pipe blocks and no signal is handled. */
         ssize_t written = write(ends[1], ret_result, sizeof(*ret_result));
         _exit(written == (ssize_t)sizeof(*ret_result) ? 0 : 1);
     }
-    (void)close(ends[1]);
+    close(ends[1]);
     bool whole = read_whole(ends[0], ret_result, sizeof(*ret_result));
-    (void)close(ends[0]);
+    close(ends[0]);
     while (waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;
     if (!whole || status != 0)

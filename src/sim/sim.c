@@ -195,8 +195,8 @@ static void write_csv(struct sim *sim, FILE *csv)
     for (size_t i = 0; stats_metric_names[i] != NULL; i++) {
         double value = 0;
         (void)stats_metric(sim, stats_metric_names[i], &value);
-        (void)fprintf(csv, "%" PRIu64 ",%" PRIu64 ",0,%s,%.6g\n", sim->options.seed, sim->now_ms,
-                      stats_metric_names[i], value);
+        fprintf(csv, "%" PRIu64 ",%" PRIu64 ",0,%s,%.6g\n", sim->options.seed, sim->now_ms,
+                stats_metric_names[i], value);
     }
 }
 

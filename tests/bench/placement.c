@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "controllers/control.h"
 #include "model/load.h"
 #include "store/objects.h"
@@ -21,16 +22,12 @@ static struct control_member members[NODES_COUNT];
 static void count_offers(void *context, uint64_t node, const char *key,
                          const struct wire_offer *offers, size_t offers_count, bool again)
 {
-    (void)node;
-    (void)key;
-    (void)offers;
     ASSERT(!again);
     *(size_t *)context += offers_count;
 }
 
 static void drop_status(void *context)
 {
-    (void)context;
 }
 
 static void write_deployment(struct store *store, struct instant now, const uint8_t uid[static 16])
@@ -41,17 +38,17 @@ static void write_deployment(struct store *store, struct instant now, const uint
     struct model_issues issues;
     struct store_change change;
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "apiVersion: apps/v1\n"
-                   "kind: Deployment\n"
-                   "metadata: {name: web}\n"
-                   "spec:\n"
-                   "  replicas: %d\n"
-                   "  selector: {matchLabels: {app: web}}\n"
-                   "  template:\n"
-                   "    metadata: {labels: {app: web}}\n"
-                   "    spec: {containers: [{name: c, image: i, resources: {requests: {cpu: 1}}}]}",
-                   REPLICAS);
+    TEXT_FORMAT(text,
+                "apiVersion: apps/v1\n"
+                "kind: Deployment\n"
+                "metadata: {name: web}\n"
+                "spec:\n"
+                "  replicas: %d\n"
+                "  selector: {matchLabels: {app: web}}\n"
+                "  template:\n"
+                "    metadata: {labels: {app: web}}\n"
+                "    spec: {containers: [{name: c, image: i, resources: {requests: {cpu: 1}}}]}",
+                REPLICAS);
     ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0);
     request.body =
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes};

@@ -72,14 +72,11 @@ static double start_ms(unsigned count)
 
 static void on_output(void *user, bool is_error, struct bytes data)
 {
-    (void)user;
-    (void)is_error;
     ck_assert_uint_eq(data.size_bytes, 0);
 }
 
 static void on_writable(void *user)
 {
-    (void)user;
 }
 
 static void on_ended(void *user, int exit_code, const struct error *error)

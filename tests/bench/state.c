@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "disk/disk.h"
 
@@ -117,15 +118,16 @@ static void put_deployment(struct buf *payload, unsigned i, uint64_t hlc)
     char key[64], body[700];
     struct wire_object object = {
         .version = {.hlc = hlc, .node = 0x9000}, .generation = 1, .created_wall_ms = WALL_0};
-    snprintf(key, sizeof(key), "deployments.apps/default/web-%u", i);
-    snprintf(body, sizeof(body),
-             "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"labels\":{"
-             "\"app\":\"web-%u\"},\"name\":\"web-%u\",\"namespace\":\"default\"},\"spec\":{"
-             "\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"web-%u\"}},\"template\":{"
-             "\"metadata\":{\"labels\":{\"app\":\"web-%u\"}},\"spec\":{\"containers\":[{\"image\":"
-             "\"registry.example.com/web:1.%u\",\"name\":\"web\",\"resources\":{\"requests\":{"
-             "\"cpu\":\"10m\",\"memory\":\"16Mi\"}}}],\"nodeSelector\":{\"load\":\"none\"}}}}}",
-             i, i, REPLICAS, i, i, i % 50);
+    TEXT_FORMAT(key, "deployments.apps/default/web-%u", i);
+    TEXT_FORMAT(
+        body,
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"labels\":{"
+        "\"app\":\"web-%u\"},\"name\":\"web-%u\",\"namespace\":\"default\"},\"spec\":{"
+        "\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"web-%u\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"web-%u\"}},\"spec\":{\"containers\":[{\"image\":"
+        "\"registry.example.com/web:1.%u\",\"name\":\"web\",\"resources\":{\"requests\":{"
+        "\"cpu\":\"10m\",\"memory\":\"16Mi\"}}}],\"nodeSelector\":{\"load\":\"none\"}}}}}",
+        i, i, REPLICAS, i, i, i % 50);
     object.key = text(key);
     object.body = text(body);
     uid_of(i, object.uid);
@@ -140,11 +142,11 @@ static void put_filler(struct buf *payload, unsigned i, uint64_t hlc)
     for (unsigned k = 0; k < sizeof(note) - 1; k++)
         note[k] = (char)('a' + hash64_pair(i, k) % 26);
     note[sizeof(note) - 1] = '\0';
-    snprintf(key, sizeof(key), "namespaces/filler-%u", i);
-    snprintf(body, sizeof(body),
-             "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"annotations\":{"
-             "\"note\":\"%s\"},\"labels\":{\"team\":\"filler-%u\"},\"name\":\"filler-%u\"}}",
-             note, i, i);
+    TEXT_FORMAT(key, "namespaces/filler-%u", i);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"annotations\":{"
+                "\"note\":\"%s\"},\"labels\":{\"team\":\"filler-%u\"},\"name\":\"filler-%u\"}}",
+                note, i, i);
     object.key = text(key);
     object.body = text(body);
     uid_of(i + 1000000, object.uid);
@@ -157,11 +159,11 @@ static void put_assignment(struct buf *payload, unsigned i, uint64_t hlc)
     char key[64], name[64], image[80];
     unsigned workload = i / REPLICAS;
     const struct wire_member *holder = &members[1 + workload / 80 % (MEMBERS_COUNT - 1)];
-    snprintf(key, sizeof(key), "deployments.apps/default/web-%u", workload);
-    snprintf(name, sizeof(name), "web-%u-%09llx-%05x", workload,
-             (unsigned long long)hash64_pair(workload, 3) >> 28,
-             (unsigned)(hash64_pair(i, 4) & 0xfffff));
-    snprintf(image, sizeof(image), "sha256:%064x", 40503);
+    TEXT_FORMAT(key, "deployments.apps/default/web-%u", workload);
+    TEXT_FORMAT(name, "web-%u-%09llx-%05x", workload,
+                (unsigned long long)hash64_pair(workload, 3) >> 28,
+                (unsigned)(hash64_pair(i, 4) & 0xfffff));
+    TEXT_FORMAT(image, "sha256:%064x", 40503);
     struct wire_container_status container = {.name = text("web"),
                                               .state = WIRE_CONTAINER_STATE_RUNNING,
                                               .ready = true,
@@ -231,7 +233,7 @@ static void introduce(void)
         struct core_config *config = MEM_NEW(struct core_config);
         struct instant now = cluster_now(&c, 0);
         char name[16];
-        snprintf(name, sizeof(name), "member-%u", i);
+        TEXT_FORMAT(name, "member-%u", i);
         members[i] =
             (struct wire_member){.node = 0x9000 + i, .generation = 1000, .name = text(name)};
         config->self = members[i];
@@ -367,6 +369,6 @@ int main(int argc, char **argv)
     cluster_init(&c, 2, 1000);
     bool good = run(directory);
     cluster_fini(&c);
-    snprintf(command, sizeof(command), "rm -r -- '%s'", directory);
+    TEXT_FORMAT(command, "rm -r -- '%s'", directory);
     return system(command) == 0 && good ? EXIT_SUCCESS : EXIT_FAILURE;
 }

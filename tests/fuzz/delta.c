@@ -45,7 +45,6 @@ static int encode(const uint8_t *data, size_t size)
 static int read_piece(void *context, struct bytes *ret_piece, struct error *error)
 {
     static uint8_t data[4096];
-    (void)error;
     *ret_piece = (struct bytes){data, (size_t)read(*(int *)context, data, sizeof(data))};
     return 0;
 }
@@ -87,7 +86,7 @@ static void use_as_index(int fd, int tree_fd)
         dirtree_index_open(scanning.out_fd, -1, &own, &error) == 0)
         (void)dirtree_delta_send(
             &(struct dirtree_delta_options){tree_fd, own, index, -1, -1, false, NULL}, &error);
-    (void)close(scanning.out_fd);
+    close(scanning.out_fd);
     dirtree_index_close(own);
     dirtree_index_close(index);
 }
@@ -112,9 +111,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(digest_outside(top_fd) == before || geteuid() != 0);
     (void)dirtree_remove_contents(top_fd, 0);
     (void)rmdir(place);
-    (void)close(spooling.tree_fd);
-    (void)close(spooling.spool_fd);
-    (void)close(top_fd);
-    (void)close(fd);
+    close(spooling.tree_fd);
+    close(spooling.spool_fd);
+    close(top_fd);
+    close(fd);
     return 0;
 }

@@ -14,7 +14,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char *value_of(void *context, const char *name)
 {
-    (void)context;
     return name[0] >= 'a' ? "a.b/c d" : NULL;
 }
 

@@ -15,7 +15,6 @@ static int read_all(void *user, const char *method, struct bytes message, struct
     struct device_kind kind = {.items = NULL};
     struct device_edits edits = {.nodes = NULL};
     struct arena arena;
-    (void)user;
     arena_init(&arena, SIZE_MAX);
     json_auto_t *driver = json_object();
     (void)csi_read_plugin_info(message, driver, &ERROR_INIT);

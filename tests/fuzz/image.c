@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/config.h"
@@ -56,7 +57,7 @@ static struct image_store *store;
 static void clean_up(void)
 {
     image_store_close(store);
-    (void)close(root_fd);
+    close(root_fd);
     (void)umount2(root, MNT_DETACH);
     (void)rmdir(root);
 }
@@ -65,17 +66,15 @@ int LLVMFuzzerInitialize(int *argument_count, char ***arguments)
 {
     struct error error = ERROR_INIT;
     char path[64];
-    (void)argument_count;
-    (void)arguments;
     ASSERT(mkdtemp(root) != NULL);
     if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
         mount("tmpfs", root, "tmpfs", 0, "size=64m") != 0) {
-        (void)fprintf(stderr, "needs root\n");
+        fprintf(stderr, "needs root\n");
         (void)rmdir(root);
         exit(77);
     }
     root_fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    (void)snprintf(path, sizeof(path), "%s/store", root);
+    TEXT_FORMAT(path, "%s/store", root);
     ASSERT(image_store_open(path, &store, &error) == 0);
     (void)atexit(clean_up);
     return 0;
@@ -89,7 +88,7 @@ static int entries_of(const char *name)
     ASSERT(dir != NULL);
     while (readdir(dir) != NULL)
         count++;
-    (void)closedir(dir);
+    closedir(dir);
     return count;
 }
 
@@ -106,7 +105,7 @@ static void repair_tar(uint8_t *data, size_t size_bytes)
         memset(header + 148, ' ', 8);
         for (size_t i = 0; i < 512; i++)
             sum += header[i];
-        (void)snprintf(text, sizeof(text), "%06o", sum);
+        TEXT_FORMAT(text, "%06o", sum);
         memcpy(header + 148, text, 7);
     }
 }
@@ -153,7 +152,7 @@ static void load_archive(const uint8_t *data, size_t size_bytes)
     struct image_load_result result;
     int fd = descriptor_of(data, size_bytes);
     int verdict = image_store_load_fd(store, fd, &options, &result, &error);
-    (void)close(fd);
+    close(fd);
     check_load(verdict, &result, &error);
 }
 
@@ -185,8 +184,8 @@ static void append_file(struct buf *archive, const char *name, const struct buf 
 {
     static const uint8_t padding[512];
     char header[512] = {0};
-    (void)snprintf(header, 100, "%s", name);
-    (void)snprintf(header + 124, 12, "%011o", (unsigned int)contents->size_bytes);
+    snprintf(header, 100, "%s", name);
+    snprintf(header + 124, 12, "%011o", (unsigned int)contents->size_bytes);
     header[156] = '0';
     memcpy(header + 257, "ustar\00000", 8);
     repair_tar((uint8_t *)header, sizeof(header));
@@ -210,9 +209,9 @@ static void append_layout(struct buf *archive, uint8_t *data, size_t size_bytes)
         bool is_list = section.size_bytes > 0 && section.data[0] == '[';
         char name[100];
         if (end == NULL)
-            (void)snprintf(name, sizeof(name), "%s", is_list ? "manifest.json" : "index.json");
+            TEXT_COPY(name, is_list ? "manifest.json" : "index.json");
         else
-            (void)snprintf(name, sizeof(name), "blobs/sha256/%s", digest_hex(digests[count]));
+            TEXT_FORMAT(name, "blobs/sha256/%s", digest_hex(digests[count]));
         append_file(archive, name, &section);
         buf_fini(&section);
         if (end == NULL)
@@ -240,7 +239,7 @@ static void parse_reference(const char *text)
     char canonical[IMAGE_REFERENCE_BYTES_MAX];
     if (image_reference_parse(text, &reference, &error) < 0)
         return;
-    (void)image_reference_format(&reference, canonical);
+    image_reference_format(&reference, canonical);
     ASSERT(image_reference_parse(canonical, &again, &error) == 0);
     ASSERT(strcmp(reference.name, again.name) == 0 && strcmp(reference.tag, again.tag) == 0 &&
            strcmp(reference.digest, again.digest) == 0);
@@ -285,8 +284,8 @@ static void unpack_layer(const uint8_t *data, size_t size_bytes)
         ASSERT(image_digest_is_valid(info.diff_id));
     buf_fini(&directories.implied);
     image_strings_fini(&warnings);
-    (void)close(dir_fd);
-    (void)close(fd);
+    close(dir_fd);
+    close(fd);
     ASSERT(entries_of(".") == 2); /* Only the store and the layer exist, so nothing escaped. */
     ASSERT(dirtree_remove(root_fd, "layer") == 0);
 }

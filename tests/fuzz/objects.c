@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 
@@ -44,7 +45,7 @@ json_t *steps_parse(const uint8_t *data, size_t size_bytes)
         return steps;
     for (size_t i = 0; i < documents.count && i < STEPS_MAX; i++)
         if (json_is_object(documents.items[i].json)) /* A deep copy has no YAML aliases. */
-            (void)json_array_append_new(steps, json_deep_copy(documents.items[i].json));
+            json_array_append_new(steps, json_deep_copy(documents.items[i].json));
     model_documents_fini(&documents);
     return steps;
 }
@@ -87,8 +88,8 @@ static int request(const char *method, const char *url, const char *headers, con
     const char *response = buf_text(&connection.output);
     int status = response[0] != '\0' ? (int)strtol(response + strlen("HTTP/1.1 "), NULL, 10) : 0;
     if (verbose || status == 500)
-        (void)fprintf(stderr, "%s %s: %d %.1000s\n", method, url, status,
-                      status >= 400 ? strstr(response, "\r\n\r\n") + 4 : "");
+        fprintf(stderr, "%s %s: %d %.1000s\n", method, url, status,
+                status >= 400 ? strstr(response, "\r\n\r\n") + 4 : "");
     ASSERT(status != 500 || strstr(response, "webhook") != NULL);
     rig_hang_up(&connection);
     buf_fini(&text);
@@ -119,13 +120,13 @@ static bool target_of(const json_t *step, struct target *ret_target)
                   strcmp(kind->legacy_version->api_version, field_text(step, "apiVersion")) == 0;
     const char *namespace_name = segment_or(field_text(step, "metadata.namespace"), "default");
     ret_target->kind = kind;
-    (void)snprintf(ret_target->collection, URL_BYTES_MAX, "/%s/%s%s%s/%s",
-                   former || kind->group[0] != '\0' ? "apis" : "api",
-                   former ? kind->legacy_version->api_version : kind->api_version,
-                   kind->namespaced ? "/namespaces/" : "", kind->namespaced ? namespace_name : "",
-                   kind->plural);
-    (void)snprintf(ret_target->object, URL_BYTES_MAX, "%s/%s", ret_target->collection,
-                   segment_or(field_text(step, "metadata.name"), "a"));
+    snprintf(ret_target->collection, URL_BYTES_MAX, "/%s/%s%s%s/%s",
+             former || kind->group[0] != '\0' ? "apis" : "api",
+             former ? kind->legacy_version->api_version : kind->api_version,
+             kind->namespaced ? "/namespaces/" : "", kind->namespaced ? namespace_name : "",
+             kind->plural);
+    snprintf(ret_target->object, URL_BYTES_MAX, "%s/%s", ret_target->collection,
+             segment_or(field_text(step, "metadata.name"), "a"));
     return true;
 }
 
@@ -156,8 +157,8 @@ static void patch_object(const json_t *step, const char *headers)
     char url[2 * URL_BYTES_MAX];
     if (!target_of(step, &target))
         return;
-    (void)snprintf(url, sizeof(url), "%s?fieldManager=fuzz%s", target.object,
-                   strstr(headers, "apply") != NULL ? "&force=true" : "");
+    TEXT_FORMAT(url, "%s?fieldManager=fuzz%s", target.object,
+                strstr(headers, "apply") != NULL ? "&force=true" : "");
     const json_t *patch = json_object_get(step, "patch");
     count_write(&target, request("PATCH", url, headers, json_is_array(patch) ? patch : step));
 }
@@ -168,7 +169,7 @@ static void delete_object(const json_t *step, const char *policy)
     char url[2 * URL_BYTES_MAX];
     if (!target_of(step, &target))
         return;
-    (void)snprintf(url, sizeof(url), "%s?propagationPolicy=%s", target.object, policy);
+    TEXT_FORMAT(url, "%s?propagationPolicy=%s", target.object, policy);
     (void)request("DELETE", url, "", NULL);
 }
 
@@ -176,14 +177,12 @@ static void evict_pod(const json_t *step, const char *headers)
 {
     char url[URL_BYTES_MAX];
     const char *key = node_any_pod();
-    (void)step;
     if (key == NULL)
         return;
     const char *name = strchr(key, '/') + 1;
     json_t *eviction = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
                                  "Eviction", "metadata", "name", name);
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%.*spods/%s/eviction", (int)(name - key),
-                   key, name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%.*spods/%s/eviction", (int)(name - key), key, name);
     (void)request("POST", url, headers, eviction);
     json_decref(eviction);
 }
@@ -199,13 +198,11 @@ static void pass_time(uint64_t duration_ms)
 
 static void wait_seconds(const json_t *step, const char *unused)
 {
-    (void)unused;
     pass_time((uint64_t)field_number(step, "seconds", 1) % WAIT_S_MAX * 1000);
 }
 
 static void report_usage(const json_t *step, const char *unused)
 {
-    (void)unused;
     node_report_usage((uint32_t)field_number(step, "cpu", 500),
                       (uint32_t)field_number(step, "memory", 1024));
     pass_time(15000);
@@ -243,7 +240,7 @@ static void run_step(json_t *step)
     size_t index = LENGTH(actions) - 1;
     while (index > 0 && strcmp(actions[index].name, field_text(step, "fuzz")) != 0)
         index--;
-    (void)json_object_del(step, "fuzz");
+    json_object_del(step, "fuzz");
     actions[index].run(step, actions[index].argument);
     rig_turn(&rig, 1);
     node_sync();
@@ -272,8 +269,8 @@ static void convert(const struct fake_request *call, struct fake_response *reply
         return;
     }
     for (size_t i = 0; i < json_array_size(objects); i++)
-        (void)json_object_set(json_array_get(objects, i), "apiVersion",
-                              field_at(call->json, "request.desiredAPIVersion"));
+        json_object_set(json_array_get(objects, i), "apiVersion",
+                        field_at(call->json, "request.desiredAPIVersion"));
     reply->json = json_pack("{s:s, s:s, s:{s:s, s:{s:s}, s:O}}", "apiVersion",
                             field_text(call->json, "apiVersion"), "kind", "ConversionReview",
                             "response", "uid", field_text(call->json, "request.uid"), "result",
@@ -307,13 +304,13 @@ static void report(void)
         "policy rule sets", "DNS names",       "backends",    "routes"};
     bool complete = true;
     for (size_t i = 0; i < STAGES_COUNT; i++) {
-        (void)fprintf(stderr, "%s: %" PRIu64 "\n", names[i], stage_counts[i]);
+        fprintf(stderr, "%s: %" PRIu64 "\n", names[i], stage_counts[i]);
         complete = complete && stage_counts[i] > 0;
     }
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->writable && accepted_counts[i] == 0) {
-            (void)fprintf(stderr, "no %s was accepted\n", kind->name);
+            fprintf(stderr, "no %s was accepted\n", kind->name);
             complete = false;
         }
     }
@@ -323,7 +320,6 @@ static void report(void)
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments)
 {
-    (void)argument_count, (void)arguments;
     verbose = getenv("FUZZ_VERBOSE") != NULL;
     return atexit(report);
 }

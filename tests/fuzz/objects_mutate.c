@@ -172,15 +172,15 @@ static void mutate_list(struct mutation *mutation, const struct model_schema_fie
     size_t count = json_array_size(list), index = below(mutation, count);
     json_t *item = json_array_get(list, index);
     if (item == NULL || chance(mutation, 45)) {
-        (void)json_array_append_new(list, field != NULL ? generate_item(mutation, field)
-                                                        : generate_any(mutation));
+        json_array_append_new(list, field != NULL ? generate_item(mutation, field)
+                                                  : generate_any(mutation));
     } else if (count > 8 || chance(mutation, 10)) { /* Long inputs are slow. */
         while (json_array_size(list) > index)
-            (void)json_array_remove(list, json_array_size(list) - 1);
+            json_array_remove(list, json_array_size(list) - 1);
     } else {
         json_t *longer = repeat_item(mutation, item, long_count(mutation, field, item));
-        (void)json_array_clear(list);
-        (void)json_array_extend(list, longer);
+        json_array_clear(list);
+        json_array_extend(list, longer);
         json_decref(longer);
     }
 }
@@ -197,8 +197,7 @@ static void add_entries(struct mutation *mutation, const struct model_schema_fie
     size_t count = chance(mutation, 25) ? long_count(mutation, field, value) : 1;
     json_t *keys = repeat_item(mutation, key, count);
     for (size_t i = 0; i < json_array_size(keys); i++)
-        (void)json_object_set_new(map, json_string_value(json_array_get(keys, i)),
-                                  json_deep_copy(value));
+        json_object_set_new(map, json_string_value(json_array_get(keys, i)), json_deep_copy(value));
     json_decref(keys);
     json_decref(value);
     json_decref(key);
@@ -212,7 +211,7 @@ static void add_field(struct mutation *mutation, const struct model_schema_objec
                                       json_object_get(object, field->name) != NULL);
          tries++)
         field = &schema->fields[below(mutation, schema->fields_count)];
-    (void)json_object_set_new(object, field->name, generate_field(mutation, field));
+    json_object_set_new(object, field->name, generate_field(mutation, field));
 }
 
 /* A string may hold JSON, as several annotations do. Returns a new reference. */
@@ -261,11 +260,11 @@ static void mutate_tree(struct mutation *mutation, const struct model_schema_obj
     else if (in_place && json_is_object(site->value))
         add_entries(mutation, site->field, site->value);
     else if (site->key == NULL)
-        (void)json_array_set_new(site->parent, site->index, replacement_for(mutation, site));
+        json_array_set_new(site->parent, site->index, replacement_for(mutation, site));
     else if (!in_place && chance(mutation, 50))
-        (void)json_object_del(site->parent, site->key);
+        json_object_del(site->parent, site->key);
     else
-        (void)json_object_set_new(site->parent, site->key, replacement_for(mutation, site));
+        json_object_set_new(site->parent, site->key, replacement_for(mutation, site));
 }
 
 /* ---- Annotations */
@@ -273,7 +272,7 @@ static void mutate_tree(struct mutation *mutation, const struct model_schema_obj
 static json_t *child(json_t *object, const char *key)
 {
     if (!json_is_object(json_object_get(object, key)))
-        (void)json_object_set_new(object, key, json_object());
+        json_object_set_new(object, key, json_object());
     return json_object_get(object, key);
 }
 
@@ -288,10 +287,10 @@ static void annotate(struct mutation *mutation, const struct model_kind_info *ki
             object = child(object, *key);
     json_t *map = child(child(object, "metadata"), chance(mutation, 80) ? "annotations" : "labels");
     const char *old = json_string_value(json_object_get(map, annotation->key));
-    (void)json_object_set_new(map, annotation->key,
-                              old == NULL && chance(mutation, 40)
-                                  ? json_string(annotation->value)
-                                  : mutate_text(mutation, old != NULL ? old : annotation->value));
+    json_object_set_new(map, annotation->key,
+                        old == NULL && chance(mutation, 40)
+                            ? json_string(annotation->value)
+                            : mutate_text(mutation, old != NULL ? old : annotation->value));
 }
 
 /* ---- Steps */
@@ -301,7 +300,7 @@ static bool is_accepted(json_t *step)
     struct model_object object;
     struct model_issues issues;
     json_t *document = json_copy(step);
-    (void)json_object_del(document, "fuzz");
+    json_object_del(document, "fuzz");
     bool accepted = model_load_json(document, NULL, &object, &issues) == 0;
     if (accepted)
         model_object_fini(&object);
@@ -350,8 +349,8 @@ static json_t *generate_step(struct mutation *mutation)
         json_decref(step);
         mutation->budget = OBJECTS_BUDGET;
         step = generate_object(mutation, kind->schema);
-        (void)json_object_set_new(step, "apiVersion", json_string(kind->api_version));
-        (void)json_object_set_new(step, "kind", json_string(kind->name));
+        json_object_set_new(step, "apiVersion", json_string(kind->api_version));
+        json_object_set_new(step, "kind", json_string(kind->name));
     }
     return step;
 }
@@ -364,24 +363,23 @@ static void mutate_steps(struct mutation *mutation, json_t *steps)
     size_t later = index + 1 + below(mutation, count - index);
     const json_t *step = json_array_get(steps, index);
     if (count > 1 && chance(mutation, 2 * (uint32_t)count)) {
-        (void)json_array_remove(steps, index);
+        json_array_remove(steps, index);
     } else if (step == NULL || chance(mutation, 8)) {
-        (void)json_array_insert_new(steps, below(mutation, count + 1), generate_step(mutation));
+        json_array_insert_new(steps, below(mutation, count + 1), generate_step(mutation));
     } else if (step_kind(step) != NULL && chance(mutation, 12)) { /* Update the same object. */
         json_t *update = mutated_step(mutation, step);
-        (void)json_object_set_new(update, "fuzz",
-                                  json_string(verbs[below(mutation, LENGTH(verbs))]));
-        (void)json_array_insert_new(steps, later, update);
+        json_object_set_new(update, "fuzz", json_string(verbs[below(mutation, LENGTH(verbs))]));
+        json_array_insert_new(steps, later, update);
     } else {
-        (void)json_array_set_new(steps, index, mutated_step(mutation, step));
+        json_array_set_new(steps, index, mutated_step(mutation, step));
     }
 }
 
 static void remember(json_t *strings, const char *key, json_t *string)
 {
     if (json_object_get(strings, key) == NULL)
-        (void)json_object_set_new(strings, key, json_array());
-    (void)json_array_append(json_object_get(strings, key), string);
+        json_object_set_new(strings, key, json_array());
+    json_array_append(json_object_get(strings, key), string);
 }
 
 static void gather_strings(json_t *strings, const char *key, json_t *value)
@@ -438,8 +436,8 @@ size_t LLVMFuzzerCustomCrossOver(const uint8_t *first, size_t first_bytes, const
         json_decref(others);
         return 0;
     }
-    (void)json_array_insert(steps, below(&mutation, json_array_size(steps) + 1),
-                            json_array_get(others, below(&mutation, json_array_size(others))));
+    json_array_insert(steps, below(&mutation, json_array_size(steps) + 1),
+                      json_array_get(others, below(&mutation, json_array_size(others))));
     json_decref(others);
     return write_steps(steps, out, out_bytes_max);
 }

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dns/zone.h"
 #include "image/repair.h"
 #include "ingress/feed.h"
@@ -87,7 +88,6 @@ WRAP(pool_submit);
 void __wrap_pool_submit(uv_loop_t *work_loop, enum pool_queue queue, pool_function run,
                         pool_function done, void *context)
 {
-    (void)work_loop, (void)queue;
     run(context);
     done(context);
 }
@@ -97,7 +97,6 @@ WRAP(nft_commit);
 int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 {
     struct error ignored = ERROR_INIT;
-    (void)error;
     if (podnet_is_policy_table(node.agent.podnet, nft->table))
         stage_counts[STAGE_POLICY_RULES]++;
     else if (node.agent.podnet->frontends_count > 1) /* The first frontend is the API's. */
@@ -109,28 +108,24 @@ int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *err
 WRAP(podnet_add_service_route);
 int __wrap_podnet_add_service_route(struct podnet *podnet, uint32_t ip, struct error *error)
 {
-    (void)podnet, (void)ip, (void)error;
     return 0;
 }
 
 WRAP(podnet_remove_service_route);
 int __wrap_podnet_remove_service_route(struct podnet *podnet, uint32_t ip, struct error *error)
 {
-    (void)podnet, (void)ip, (void)error;
     return 0;
 }
 
 WRAP(podnet_write_service_routes);
 int __wrap_podnet_write_service_routes(struct podnet *podnet, struct error *error)
 {
-    (void)podnet, (void)error;
     return 0;
 }
 
 WRAP(hold_queue_open);
 int __wrap_hold_queue_open(struct hold_queue **ret_queue, struct error *error)
 {
-    (void)ret_queue;
     return error_set(error, ERROR_UNSUPPORTED, "no kernel");
 }
 
@@ -138,7 +133,6 @@ WRAP(agent_problem);
 void __wrap_agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                           const char *message)
 {
-    (void)agent;
     (void)core_problem_of(reason, level, message);
 }
 
@@ -146,7 +140,6 @@ WRAP(agent_failure);
 void __wrap_agent_failure(struct agent *agent, const char *reason, const char *what,
                           const struct error *error)
 {
-    (void)agent, (void)reason, (void)what, (void)error;
 }
 
 WRAP(podnet_each_listener);
@@ -160,7 +153,6 @@ WRAP(host_capacity);
 int __wrap_host_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
                          struct error *error)
 {
-    (void)agent, (void)error;
     *ret_capacity = (struct wire_resources){
         .cpu_milli = 8000, .memory_bytes = 1U << 30, .ephemeral_bytes = 1U << 30, .pods = 100};
     return 0;
@@ -171,7 +163,6 @@ bool __wrap_image_store_has_layers(struct image_store *store,
                                    const struct image_reference *reference,
                                    struct image_known *ret_known)
 {
-    (void)store, (void)reference;
     *ret_known = (struct image_known){.is_pulled = false};
     return true;
 }
@@ -188,7 +179,6 @@ int __wrap_image_store_find(struct image_store *store, const char *reference,
                             struct image **ret_image, struct error *error)
 {
     struct image *image = MEM_NEW(struct image);
-    (void)store, (void)reference, (void)error;
     image_strings_add(&image->config.env, "PATH=/bin");
     image_strings_add(&image->config.command, "serve");
     image_strings_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
@@ -203,31 +193,28 @@ WRAP(image_store_pin);
 int __wrap_image_store_pin(struct image_store *store, const char *name, const char *image_id,
                            struct error *error)
 {
-    (void)store, (void)name, (void)image_id, (void)error;
     return 0;
 }
 
 WRAP(pvc_read);
 int __wrap_pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
 {
-    (void)agent, (void)error;
     podspec->claims = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
         if (podspec->spec.volumes[i].kind == MODEL_VOLUME_CLAIM)
-            (void)json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
-                                      json_string("/var/lib/shoal/volumes/v/data"));
+            json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
+                                json_string("/var/lib/shoal/volumes/v/data"));
     return 0;
 }
 
 WRAP(remote_servers_find);
 int __wrap_remote_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
 {
-    (void)agent, (void)error;
     podspec->servers = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
         if (podspec->spec.volumes[i].kind == MODEL_VOLUME_REMOTE)
-            (void)json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
-                                      json_string("192.0.2.1"));
+            json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
+                                json_string("192.0.2.1"));
     return 0;
 }
 
@@ -235,7 +222,6 @@ WRAP(runtime_choose_users);
 int __wrap_runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
                                 struct error *error)
 {
-    (void)runtime, (void)pod_id, (void)error;
     *ret_base = 1U << 30;
     return 0;
 }
@@ -243,14 +229,12 @@ int __wrap_runtime_choose_users(struct runtime *runtime, const char *pod_id, uin
 WRAP(api_port_authority);
 bool __wrap_api_port_authority(void *context, struct buf *text)
 {
-    (void)context;
     buf_append_text(text, "UEVN");
     return true;
 }
 
 static int discard_file(void *context, const struct model_file *file, struct error *error)
 {
-    (void)context, (void)error;
     ASSERT(file->path[0] != '/' && strncmp(file->path, "../", 3) != 0 &&
            strstr(file->path, "/../") == NULL);
     return 0;
@@ -262,7 +246,6 @@ int __wrap_configs_write(struct agent *agent, struct agent_pod *pod, struct pods
 {
     const struct podspec *podspec = *built;
     const struct model_pod *spec = &podspec->spec;
-    (void)agent, (void)pod;
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
             model_config_each_file(&spec->volumes[i], spec, &podspec->facts, discard_file, NULL,
@@ -286,7 +269,7 @@ static void build_pod_spec(const struct effect *effect, char *key)
         runtime_pod_validate(&podspec->pod, &error) == 0)
         stage_counts[STAGE_POD_SPEC]++;
     else if (getenv("FUZZ_VERBOSE") != NULL)
-        (void)fprintf(stderr, "pod %s: %s\n", key, error.message);
+        fprintf(stderr, "pod %s: %s\n", key, error.message);
     podspec_free(podspec);
     pods_remove(&node.agent, pod);
 }
@@ -315,12 +298,12 @@ static void on_pod_effect(const struct effect *effect)
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(effect->pod_uid, id);
     if (effect->kind == EFFECT_POD_STOP) {
-        (void)json_object_del(node.running, id);
+        json_object_del(node.running, id);
         return;
     }
     char *key = mem_strndup((const char *)effect->key.data, effect->key.size_bytes);
     stage_counts[STAGE_POD_PLACED]++;
-    (void)json_object_set_new(node.running, id, json_string(key));
+    json_object_set_new(node.running, id, json_string(key));
     if (node.specs_count++ < POD_SPECS_PER_STEP_MAX)
         build_pod_spec(effect, key);
     describe_pod(WIRE_ASSIGNMENT_STATE_RUNNING, "");
@@ -402,8 +385,7 @@ static bool serve_service(void *context, const struct service *service)
 {
     char object[MODEL_KEY_TEXT_BYTES_MAX];
     struct buf frames = BUF_INIT;
-    (void)snprintf(object, sizeof(object), "services/%s/%s", service->namespace_name,
-                   service->name);
+    TEXT_FORMAT(object, "services/%s/%s", service->namespace_name, service->name);
     table_entries_of_service(service, true, &frames);
     serve(object, &frames);
     return json_object_set_new(context, object, json_null()) == 0;
@@ -439,7 +421,7 @@ void node_sync(void)
     json_t *current = json_object();
     node.specs_count = 0;
     services_changed(&node.agent);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     services_each(core_services(node.agent.core), NULL, serve_service, current);
     CORE_OBJECTS_FOREACH (object, node.agent.core,
                           model_key_prefix(&model_kind_ingress, NULL, prefix))
@@ -519,7 +501,7 @@ void node_close(void)
     settle_proxy(NULL);
     services_close(&node.agent);
     policies_close(&node.agent);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     services_release(&node.agent);
     policies_release(&node.agent);
     podnet_close(node.agent.podnet);

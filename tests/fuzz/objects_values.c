@@ -194,9 +194,9 @@ json_t *generate_field(struct mutation *mutation, const struct model_schema_fiel
         json_t *item = generate_item(mutation, field);
         json_t *key = generate_string(mutation, "key", field->key_format);
         if (field->shape == MODEL_SHAPE_LIST)
-            (void)json_array_append_new(items, item);
+            json_array_append_new(items, item);
         else
-            (void)json_object_set_new(items, json_string_value(key), item);
+            json_object_set_new(items, json_string_value(key), item);
         json_decref(key);
     }
     return items;
@@ -213,7 +213,7 @@ json_t *generate_object(struct mutation *mutation, const struct model_schema_obj
         bool wanted = field->support == MODEL_SUPPORTED && mutation->budget > 0 &&
                       below(mutation, schema->fields_count + 2) < 2;
         if (field->required || wanted)
-            (void)json_object_set_new(object, field->name, generate_field(mutation, field));
+            json_object_set_new(object, field->name, generate_field(mutation, field));
     }
     return object;
 }
@@ -244,7 +244,7 @@ json_t *repeat_item(struct mutation *mutation, json_t *item, size_t count)
     uint64_t choice = prng_next(&mutation->prng);
     bool identical = chance(mutation, 20);
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, identical || i == 0 ? json_deep_copy(item)
-                                                              : variant(item, choice, i));
+        json_array_append_new(list, identical || i == 0 ? json_deep_copy(item)
+                                                        : variant(item, choice, i));
     return list;
 }

@@ -128,7 +128,7 @@ static void set_limit(uint8_t count)
 
 static void start_proxy(void)
 {
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     for (size_t i = 0; i < SERVERS_COUNT; i++) {
         struct sockaddr *address = (struct sockaddr *)&servers[i].address;
         socklen_t size_bytes = sizeof(servers[i].address);
@@ -154,7 +154,7 @@ static void add_end(int fd, enum server server)
         ends[ends_count++] =
             (struct end){fd, server == POD || server == LIMITED_POD, server == COORDINATOR, 0};
     else
-        (void)close(fd);
+        close(fd);
 }
 
 static void read_end(struct end *end)
@@ -166,7 +166,7 @@ static void read_end(struct end *end)
     if (count <= 0)
         return;
     if (getenv("FUZZ_VERBOSE") != NULL && printf("\n~%c", (int)('a' + (end - ends))) > 0)
-        (void)fwrite(data, (size_t)count, 1, stdout);
+        fwrite(data, (size_t)count, 1, stdout);
     ASSERT(!end->expects_head ||
            http1_read_request((struct bytes){data, (size_t)count}, &head, &status) !=
                HTTP1_REJECTED ||
@@ -180,7 +180,7 @@ static void read_end(struct end *end)
 static void settle(void)
 {
     for (size_t i = 0; i < TURNS_PER_STEP; i++)
-        (void)uv_run(&loop, UV_RUN_NOWAIT);
+        uv_run(&loop, UV_RUN_NOWAIT);
     for (size_t i = POD; i < SERVERS_COUNT; i++) {
         for (int fd; (fd = accept(servers[i].fd, NULL, NULL)) >= 0;) {
             ASSERT(i != CLOSED_POD);
@@ -196,7 +196,7 @@ static void connect_peer(void)
     int fds[2];
     ASSERT(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) == 0);
     ASSERT(http_accept_peer(http, fds[0], (struct bytes){greeting, sizeof(greeting)}));
-    (void)close(fds[0]);
+    close(fds[0]);
     add_end(fds[1], PROXY);
 }
 
@@ -220,7 +220,7 @@ static void take_step(uint8_t letter, const uint8_t *data, size_t size_bytes)
     } else {
         (void)shutdown(end->fd, SHUT_WR);
         settle();
-        (void)close(end->fd);
+        close(end->fd);
         end->fd = -1;
     }
     settle();
@@ -253,7 +253,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     while (ends_count > 0 || http_clients_count(http) > 0) {
         for (; ends_count > 0; ends_count--)
             if (ends[ends_count - 1].fd >= 0)
-                (void)close(ends[ends_count - 1].fd);
+                close(ends[ends_count - 1].fd);
         settle();
     }
     return 0;

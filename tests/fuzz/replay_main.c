@@ -16,7 +16,7 @@ static int replay_file(const char *path, size_t size)
     uint8_t *data = malloc(size > 0 ? size : 1);
     FILE *file = fopen(path, "rb");
     if (data == NULL || file == NULL || fread(data, 1, size, file) != size) {
-        (void)fprintf(stderr, "cannot read %s\n", path);
+        fprintf(stderr, "cannot read %s\n", path);
         free(data);
         if (file != NULL)
             (void)fclose(file);
@@ -33,7 +33,7 @@ static int replay(const char *path)
 {
     struct stat status;
     if (stat(path, &status) != 0) {
-        (void)fprintf(stderr, "no such corpus: %s\n", path);
+        fprintf(stderr, "no such corpus: %s\n", path);
         return -1;
     }
     if (!S_ISDIR(status.st_mode))
@@ -43,7 +43,7 @@ static int replay(const char *path)
     int result = count < 0 ? -1 : 0;
     for (int i = 0; i < count; i++) {
         char inner[4096];
-        (void)snprintf(inner, sizeof(inner), "%s/%s", path, entries[i]->d_name);
+        snprintf(inner, sizeof(inner), "%s/%s", path, entries[i]->d_name);
         if (entries[i]->d_name[0] != '.' && replay(inner) != 0)
             result = -1;
         free(entries[i]);
@@ -61,6 +61,6 @@ int main(int argument_count, char **arguments)
         if (replay(arguments[i]) != 0)
             result = 1;
     }
-    (void)printf("%u inputs\n", inputs_count);
+    printf("%u inputs\n", inputs_count);
     return inputs_count == 0 ? 1 : result;
 }

@@ -78,13 +78,11 @@ static void fuzz_document(struct bytes input, struct buf *scratch)
 static void fuzz_key_file(struct bytes input, struct buf *scratch)
 {
     struct cipher_key key;
-    (void)scratch;
     (void)key_file_decode(input, "password", &key, &error);
 }
 
 static int visit(void *context, const struct storage_entry *entry, struct error *unused)
 {
-    (void)context, (void)unused;
     ASSERT(strlen(entry->name) <= 1024);
     return 0;
 }

@@ -23,7 +23,7 @@
 #define STRING_GETTER(name, value, ...)                                                            \
     int name(__VA_ARGS__)                                                                          \
     {                                                                                              \
-        (void)snprintf(ret, size, "%s", (value));                                                  \
+        snprintf(ret, size, "%s", (value));                                                        \
         return 0;                                                                                  \
     }
 #define NOTHING(name)                                                                              \
@@ -111,6 +111,6 @@ int nvmlDeviceGetHandleByUUID(const char *uuid, uintptr_t *ret)
 /* nvmlPciInfo_t has the address at its start, and again after five integers. */
 int nvmlDeviceGetPciInfo(uintptr_t device, char *info)
 {
-    (void)snprintf(info + 16 + 5 * 4, 32, "00000000:%s:00.0", uuids[device] + strlen("GPU-"));
+    snprintf(info + 16 + 5 * 4, 32, "00000000:%s:00.0", uuids[device] + strlen("GPU-"));
     return 0;
 }

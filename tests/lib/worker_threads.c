@@ -37,7 +37,6 @@ int __wrap_worker_start(const struct worker_options *options, struct worker_proc
 {
     int ends[2];
     struct worker_thread *thread = threads;
-    (void)error;
     while (thread->kind != NULL)
         ASSERT(++thread < threads + THREADS_MAX);
     ASSERT(options->kind->prepare == NULL && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);

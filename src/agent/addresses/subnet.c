@@ -11,6 +11,7 @@
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/integer.h"
+#include "base/text.h"
 #include "network/podnet.h"
 #include "os/file.h"
 
@@ -143,7 +144,7 @@ int subnet_check_range(const struct agent *agent, struct number_range range, str
 
 static void path_of(const struct agent *agent, char path[static 4096])
 {
-    (void)snprintf(path, 4096, "%s/pod-subnet", agent->options->data_dir);
+    snprintf(path, 4096, "%s/pod-subnet", agent->options->data_dir);
 }
 
 static bool read_saved(const struct agent *agent, struct subnet *ret_subnet)
@@ -165,7 +166,7 @@ void subnet_save(const struct agent *agent, const struct subnet *subnet)
     char path[4096], new_path[4104];
     const uint8_t *ip = subnet->network.ip + 12;
     path_of(agent, path);
-    (void)snprintf(new_path, sizeof(new_path), "%s.new", path);
+    TEXT_FORMAT(new_path, "%s.new", path);
     FILE *file = fopen(new_path, "we");
     bool written = file != NULL && fprintf(file, "%u.%u.%u.%u/%u\n", ip[0], ip[1], ip[2], ip[3],
                                            subnet->prefix_bits) > 0;

@@ -7,6 +7,7 @@
 #include "backup_internal.h"
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "batch.h"
 #include "operations.h"
 #include "restore_labels.h"
@@ -47,8 +48,8 @@ static void note(struct backup_pass *pass, enum finding finding, const char *cla
 {
     if (message[0] == '\0' || pass->findings[finding].count++ > 0)
         return;
-    (void)snprintf(pass->findings[finding].claim, MODEL_KEY_TEXT_BYTES_MAX, "%s", claim);
-    (void)snprintf(pass->findings[finding].message, MODEL_BACKUP_MESSAGE_BYTES_MAX, "%s", message);
+    snprintf(pass->findings[finding].claim, MODEL_KEY_TEXT_BYTES_MAX, "%s", claim);
+    snprintf(pass->findings[finding].message, MODEL_BACKUP_MESSAGE_BYTES_MAX, "%s", message);
 }
 
 static void note_slow_batches(struct backup_pass *pass, const struct model_backup_batches *running)
@@ -117,7 +118,6 @@ static void consider(const struct slice *slice, const struct core_backup *backup
 
 static void on_swept(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)message, (void)object;
     if (code == ERROR_NONE)
         backups_check_soon(user);
 }
@@ -128,9 +128,9 @@ static void sweep(struct agent *agent)
     size_t count = 0;
     memcpy(after, agent->backups->swept, sizeof(after));
     CORE_OBJECTS_FOREACH (record, agent->core, MODEL_BACKUP_VOLUME_PREFIX, .after = after) {
-        (void)snprintf(agent->backups->swept, MODEL_KEY_TEXT_BYTES_MAX, "%s", record->key);
+        snprintf(agent->backups->swept, MODEL_KEY_TEXT_BYTES_MAX, "%s", record->key);
         if (core_backup_record_is_stale(agent->core, record))
-            (void)snprintf(stale, sizeof(stale), "%s", record->key);
+            TEXT_COPY(stale, record->key);
         if (++count == SLICE_MAX || stale[0] != '\0')
             break;
     }
@@ -181,18 +181,18 @@ static void on_timer(uv_timer_t *timer)
                               .after = after) {
             if (core_backup_of_volume(agent->core, pvc, &backup))
                 consider(&slice, &backup);
-            (void)snprintf(pass->after, sizeof(pass->after), "%s", pvc->key);
+            TEXT_COPY(pass->after, pvc->key);
             if (++slice.visited_count == SLICE_MAX)
                 break;
         }
     }
     if (slice.visited_count == SLICE_MAX) {
-        (void)uv_timer_start(timer, on_timer, 1, CHECK_MS);
+        uv_timer_start(timer, on_timer, 1, CHECK_MS);
         return;
     }
     pass->after[0] = '\0';
     if (pass->task != MODEL_BACKUP_IDLE)
-        (void)uv_timer_start(timer, on_timer, QUEUED_CHECK_MS, CHECK_MS);
+        uv_timer_start(timer, on_timer, QUEUED_CHECK_MS, CHECK_MS);
     end_pass(&slice);
     if (cluster.node == agent->identity.id)
         sweep(agent);
@@ -204,7 +204,7 @@ void backups_check_soon(struct agent *agent)
     if (agent->closing || !uv_is_active((uv_handle_t *)&backups->timer))
         return;
     backups->pass.after[0] = '\0';
-    (void)uv_timer_start(&backups->timer, on_timer, 1, CHECK_MS);
+    uv_timer_start(&backups->timer, on_timer, 1, CHECK_MS);
 }
 
 void backups_changed(struct agent *agent, const char *key)
@@ -227,12 +227,12 @@ void backups_init(struct agent *agent)
 
 void backups_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->backups->timer, on_timer, CHECK_MS, CHECK_MS);
+    uv_timer_start(&agent->backups->timer, on_timer, CHECK_MS, CHECK_MS);
 }
 
 void backups_close(struct agent *agent)
 {
-    (void)uv_timer_stop(&agent->backups->timer);
+    uv_timer_stop(&agent->backups->timer);
     operations_close(agent);
     batch_close_all(agent);
 }

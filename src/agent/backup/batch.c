@@ -7,6 +7,7 @@
 #include "backup_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/validation/canonical.h"
 #include "runtime/active_pods.h"
@@ -94,7 +95,6 @@ static bool is_obsolete(const struct batch *batch)
 static void release_capture(void *agent, void *context)
 {
     struct batch_hold *hold = context;
-    (void)agent;
     capture_release(hold->hold);
     hold->hold = NULL;
 }
@@ -122,7 +122,6 @@ static void finish(struct batch *batch)
 static void on_recorded(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct batch *batch = user;
-    (void)object;
     if (code != ERROR_NONE) {
         agent_warn("cannot record the result of a backup: %s", message);
         batch->agent->backups->resume_boot_ms = agent_now().boot_ms + PAUSE_MS;
@@ -180,7 +179,7 @@ static void start_thread(struct batch *batch)
     if (jobs_start(batch->agent->jobs, run, on_ended, batch))
         return;
     for (size_t i = 0; i < batch->count; i++)
-        (void)error_set(&batch->tasks[i].error, ERROR_UNAVAILABLE, "cannot start a thread");
+        error_set(&batch->tasks[i].error, ERROR_UNAVAILABLE, "cannot start a thread");
     on_ended(batch);
 }
 
@@ -189,8 +188,7 @@ static void on_captured(void *user, const struct capture *capture, const struct 
     struct batch_hold *hold = user;
     hold->task->capture = capture;
     if (error != NULL)
-        (void)error_set(&hold->task->error, error->code, "cannot capture the volume: %s",
-                        error->message);
+        error_set(&hold->task->error, error->code, "cannot capture the volume: %s", error->message);
     if (--hold->batch->awaited_count == 0)
         start_thread(hold->batch);
 }
@@ -225,8 +223,7 @@ static void add_task(struct batch *batch, const struct core_backup *backup,
                        &task->backup.record);
     const struct kube_persistent_volume_claim *pvc =
         KUBE_OF(persistent_volume_claim, core_get(batch->agent->core, backup->record.claim));
-    (void)snprintf(task->size, sizeof(task->size), "%s",
-                   model_pairs_text(&pvc->spec->resources->requests, "storage"));
+    TEXT_COPY(task->size, model_pairs_text(&pvc->spec->resources->requests, "storage"));
 }
 
 struct companions {
@@ -261,9 +258,9 @@ static void add_companions(struct batch *batch)
             json_auto_t *paths = json_object();
             for (size_t i = 0; i < pod->volumes_count; i++)
                 if (pod->volumes[i].kind == RUNTIME_VOLUME_HOST_PATH)
-                    (void)json_object_set_new(paths, pod->volumes[i].host_path, json_true());
+                    json_object_set_new(paths, pod->volumes[i].host_path, json_true());
             if (json_object_get(paths, buf_text(&companions.path)) != NULL)
-                (void)json_object_update(companions.paths, paths);
+                json_object_update(companions.paths, paths);
         }
     if (json_object_size(companions.paths) > 1 && model_key_parse(batch_claim(batch), &key))
         CORE_OBJECTS_FOREACH (
@@ -347,7 +344,7 @@ void batch_close_all(struct agent *agent)
 {
     batch_cancel_obsolete(agent);
     while (has_threads(agent))
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
 }
 
 /* Frees those that are still waiting for the writes of their records. */

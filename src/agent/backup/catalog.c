@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
 #include "shoal/backups.h"
@@ -82,7 +83,7 @@ static int list_repository(struct operation *operation, struct target *target,
         if (!target_has_tag(&target->snapshots.items[i], "pvc", strchr(request->claim, '/') + 1))
             continue;
         json_t *json = describe(target, i);
-        (void)json_object_set_new(json, "selected", json_boolean(i == selected));
+        json_object_set_new(json, "selected", json_boolean(i == selected));
         operation_print(operation, json);
     }
     return 0;
@@ -126,8 +127,7 @@ static int prepare_list(struct operation *operation, struct error *error)
     const struct store_object *pvc = core_get(operation->agent->core, operation->request->claim);
     if (pvc == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the PVC does not exist");
-    (void)snprintf(operation->subject, sizeof(operation->subject), "%016" PRIx64,
-                   core_backup_subject(pvc));
+    TEXT_FORMAT(operation->subject, "%016" PRIx64, core_backup_subject(pvc));
     return 0;
 }
 

@@ -24,7 +24,7 @@ static int prepare(struct operation *operation, struct error *error)
     operation->settings = settings;
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (json_object_get(changes, names[i]) != NULL)
-            (void)json_object_set(settings, names[i], json_object_get(changes, names[i]));
+            json_object_set(settings, names[i], json_object_get(changes, names[i]));
     if (json_dumpb(settings, NULL, 0, JSON_COMPACT) > SETTINGS_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "the settings exceed %zu KiB",
                          SETTINGS_BYTES_MAX >> 10);
@@ -67,9 +67,8 @@ static int run(struct operation *operation, struct target *target, struct error 
 static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct operation *operation = user;
-    (void)object;
     if (code != ERROR_NONE)
-        (void)error_set(&operation->error, code, "%s", message);
+        error_set(&operation->error, code, "%s", message);
     operation_end(operation);
 }
 

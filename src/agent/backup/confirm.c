@@ -19,7 +19,6 @@ struct inquiry {
 static void on_read(void *user, enum error_code code, const char *message, struct bytes response)
 {
     struct backups *backups = user;
-    (void)code, (void)message;
     backups->reads_binding = false;
     if (!model_binding_parse(response, &backups->binding))
         backups->binding = (struct model_binding){.node = 0};

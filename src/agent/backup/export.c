@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/labels.h"
 #include "images/loaded_images.h"
 #include "jobs.h"
@@ -72,10 +73,10 @@ static json_t *describe_volume(const struct agent *agent, const struct store_obj
     json_t *json = json_pack("{s:s, s:s, s:b}", "name", bound.binding.volume, "node",
                              bound.binding.node_name, "remote", (int)bound.binding.anywhere);
     if (core_backup_of_volume(agent->core, object, &backup))
-        (void)json_object_update_new(json, json_pack("{s:o, s:b, s:b}", "subject",
-                                                     json_sprintf("%016" PRIx64, backup.subject),
-                                                     "excluded", (int)backup.is_excluded, "retain",
-                                                     (int)retains(agent, bound.binding.volume)));
+        json_object_update_new(json, json_pack("{s:o, s:b, s:b}", "subject",
+                                               json_sprintf("%016" PRIx64, backup.subject),
+                                               "excluded", (int)backup.is_excluded, "retain",
+                                               (int)retains(agent, bound.binding.volume)));
     return json;
 }
 
@@ -86,7 +87,7 @@ static json_t *open_secret(const struct slice *slice, const struct store_object 
     json_t *secret = model_body_parse(object->body);
     if (vault_open(&slice->agent->api_host, object->key, secret, &ignored) < 0) {
         slice->export->sealed_count++;
-        (void)json_object_set_new(line, "sealed", json_true());
+        json_object_set_new(line, "sealed", json_true());
     }
     return secret;
 }
@@ -122,7 +123,7 @@ static void add_image(struct slice *slice, const struct loaded_image *image)
         json_pack("{s:s, s:s, s:s, s:I}", "image", image->name, "digest", image->digest,
                   "architecture", image->architecture, "node", (json_int_t)image->node);
     if (line != NULL && !string_has_prefix(image->name, MODEL_FILES_IMAGE)) {
-        (void)json_array_append(slice->export->images, line);
+        json_array_append(slice->export->images, line);
         append_json(&slice->lines, line, 0);
         buf_append_byte(&slice->lines, '\n');
     }
@@ -146,9 +147,9 @@ static void add_status(struct slice *slice, const struct store_object *status)
 static void add_entry(struct slice *slice, json_t *line, const char *type, struct bytes name,
                       json_t *value)
 {
-    (void)json_object_update_new(line, json_pack("{s:s, s:s%, s:o}", "type", type, "name",
-                                                 (const char *)name.data, name.size_bytes, "value",
-                                                 value));
+    json_object_update_new(line,
+                           json_pack("{s:s, s:s%, s:o}", "type", type, "name",
+                                     (const char *)name.data, name.size_bytes, "value", value));
     append_json(&slice->lines, line, 0);
     buf_append_byte(&slice->lines, '\n');
     json_decref(line);
@@ -191,7 +192,7 @@ static bool add_stored(struct slice *slice, const struct store_object *object)
                   json_object());
     else if (loaded_parse(object, &image))
         add_image(slice, &image);
-    (void)snprintf(slice->after, sizeof(slice->after), "%s", object->key);
+    TEXT_COPY(slice->after, object->key);
     slice->has_more =
         ++slice->visited_count == SLICE_OBJECTS_MAX || slice->lines.size_bytes > SLICE_BYTES_MAX;
     return !slice->has_more;

@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "images/peer_source.h"
 #include "model/encoding/json_field.h"
@@ -116,10 +117,9 @@ static int collect(const struct backup_task *task, const json_t *image, struct b
 {
     struct loaded_image loaded = {.node = (uint64_t)field_number(image, "node", 0)};
     struct peers_progress progress = {.node = 0};
-    (void)snprintf(loaded.name, sizeof(loaded.name), "%s", field_text(image, "image"));
-    (void)snprintf(loaded.digest, sizeof(loaded.digest), "%s", field_text(image, "digest"));
-    (void)snprintf(loaded.architecture, sizeof(loaded.architecture), "%s",
-                   field_text(image, "architecture"));
+    TEXT_COPY(loaded.name, field_text(image, "image"));
+    TEXT_COPY(loaded.digest, field_text(image, "digest"));
+    TEXT_COPY(loaded.architecture, field_text(image, "architecture"));
     const struct peers_options options = {.jobs = task->agent->jobs,
                                           .image = loaded.name,
                                           .secrets = "",
@@ -139,7 +139,7 @@ static int collect(const struct backup_task *task, const json_t *image, struct b
 
 static void format_owner(uint64_t series, char owner[static 17])
 {
-    (void)snprintf(owner, 17, "%016" PRIx64, series);
+    snprintf(owner, 17, "%016" PRIx64, series);
 }
 
 static int store(struct backup_task *task, struct target *target, const json_t *image,
@@ -154,8 +154,8 @@ static int store(struct backup_task *task, struct target *target, const json_t *
     target_add_tag(tags, "name=%s", field_text(image, "image"));
     target_add_tag(tags, "owner=%s", owner);
     if (collect(task, image, blobs, &missing) < 0)
-        (void)error_set(warning, missing.code, "cannot read image %s: %s",
-                        field_text(image, "image"), missing.message);
+        error_set(warning, missing.code, "cannot read image %s: %s", field_text(image, "image"),
+                  missing.message);
     else
         result = target_store(target,
                               (struct repository_backup_options){.sources = blobs->sources,
@@ -179,7 +179,7 @@ int backup_images_store(struct backup_task *task, struct target *target, const j
     for (size_t i = 0; i < target->snapshots.count && task->backup.record.damage[0] == '\0'; i++) {
         const char *digest = repository_snapshot_tag(&target->snapshots.items[i], "image");
         if (digest != NULL && target_has_tag(&target->snapshots.items[i], "owner", owner))
-            (void)json_object_set_new(present, digest, json_true());
+            json_object_set_new(present, digest, json_true());
     }
     for (size_t i = 0; i < json_array_size(images) && result == 0; i++) {
         const json_t *image = json_array_get(images, i);
@@ -187,7 +187,7 @@ int backup_images_store(struct backup_task *task, struct target *target, const j
         target_add_tag(tags, "uses=%s", digest);
         if (json_object_get(present, digest) == NULL)
             result = store(task, target, image, owner, warning, error);
-        (void)json_object_set_new(present, digest, json_true());
+        json_object_set_new(present, digest, json_true());
     }
     return result;
 }
@@ -201,7 +201,7 @@ void backup_images_expire(const struct target *target, uint64_t series, bool *ex
     for (size_t i = 0; i < snapshots->count; i++)
         for (char *const *tag = snapshots->items[i].tags; *tag != NULL && !expired[i]; tag++)
             if (string_has_prefix(*tag, "uses="))
-                (void)json_object_set_new(used, *tag + strlen("uses="), json_true());
+                json_object_set_new(used, *tag + strlen("uses="), json_true());
     /* Keep one snapshot of each image that is used. Those of the same image have the same data. */
     for (size_t i = snapshots->count; i-- > 0 && snapshots->damaged_count == 0;) {
         const char *digest = repository_snapshot_tag(&snapshots->items[i], "image");

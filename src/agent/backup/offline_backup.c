@@ -10,6 +10,7 @@
 #include "api/vault.h"
 #include "backup/offline_backup.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "disk/salvage.h"
 #include "keys/key_ring_file.h"
 #include "model/encoding/json_parser.h"
@@ -64,8 +65,8 @@ static int warn_of_losses(struct disk *disk, const char *file, struct error *err
     buf_auto_t lines = BUF_INIT;
     if (disk_losses(disk, &lines) == 0)
         return 0;
-    (void)error_set(error, ERROR_CORRUPT, "skipped the damaged records of %.200s:%.700s%s", file,
-                    buf_text(&lines), lines.size_bytes > 700 ? "..." : "");
+    error_set(error, ERROR_CORRUPT, "skipped the damaged records of %.200s:%.700s%s", file,
+              buf_text(&lines), lines.size_bytes > 700 ? "..." : "");
     return 1;
 }
 
@@ -73,7 +74,7 @@ int backup_offline(const char *data_dir, const char *file, bool with_keys, struc
 {
     char path[4096];
     struct disk *disk = NULL;
-    (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
+    TEXT_FORMAT(path, "%s/state.mdb", data_dir);
     if (access(path, F_OK) != 0)
         return error_set_errno(error, errno, "cannot find a state database to back up in %s",
                                data_dir);
@@ -183,10 +184,6 @@ static void note_sealed(void *context, const char *key, const uint8_t uid[static
                         bool is_sealed)
 {
     struct buf *names = context;
-    (void)uid;
-    (void)created_wall_ms;
-    (void)written_wall_ms;
-    (void)object;
     if (is_sealed)
         buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
 }
@@ -237,7 +234,7 @@ static bool is_disk_of(const char *data_dir, uint64_t node)
     char path[4096];
     struct error ignored = ERROR_INIT;
     struct owner_search search = {.node = node};
-    (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
+    TEXT_FORMAT(path, "%s/state.mdb", data_dir);
     (void)volume_each(data_dir, note_owner, &search, &ignored);
     return !search.has_outdated_volume && (search.found || read_node_id(path) == node);
 }
@@ -285,7 +282,6 @@ static bool drop_history_of_lost(void *context, struct bytes key, struct bytes v
 {
     const struct repair *repair = context;
     const struct bytes object = {key.data, strnlen((const char *)key.data, key.size_bytes)};
-    (void)value;
     if (!has_record(repair->disk, DISK_OBJECTS, object))
         disk_batch_delete(repair->changes, DISK_HISTORY, key);
     return true;
@@ -392,7 +388,7 @@ int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_repo
     char path[4096];
     struct disk *disk = NULL;
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
-    (void)snprintf(path, sizeof(path), "%s/state.mdb", directory);
+    TEXT_FORMAT(path, "%s/state.mdb", directory);
     int result = disk_salvage(path, directory, &disk, error);
     if (result < 0 && error->code == ERROR_CORRUPT)
         return error_set(error, ERROR_CORRUPT,

@@ -10,6 +10,7 @@
 #include "backup/operations.h"
 #include "backup_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "pool/pool.h"
 
 struct backup {
@@ -30,7 +31,7 @@ static void copy_in_worker(void *context)
         return;
     backup->fd = open(backup->path, O_RDONLY | O_CLOEXEC);
     if (backup->fd < 0)
-        (void)error_set_errno(&backup->error, errno, "cannot read %s", backup->path);
+        error_set_errno(&backup->error, errno, "cannot read %s", backup->path);
     (void)unlink(backup->path);
 }
 
@@ -56,8 +57,8 @@ static void backup_begin(void *context, bool with_keys,
     backup->with_keys = with_keys;
     backup->done = done;
     backup->user = user;
-    (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
-                   (unsigned long long)++agent->backups->online_count);
+    TEXT_FORMAT(backup->path, "%s/backup.%llu", agent->options->data_dir,
+                (unsigned long long)++agent->backups->online_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
     pool_submit(agent->loop, POOL_BACKUPS, copy_in_worker, copy_done, backup);
 }
@@ -67,7 +68,6 @@ static int backup_read(void *context, void *handle, struct buf *out, size_t size
 {
     struct backup *backup = handle;
     char data[65536];
-    (void)context;
     ssize_t size_bytes =
         read(backup->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data));
     if (size_bytes < 0)
@@ -80,8 +80,7 @@ static int backup_read(void *context, void *handle, struct buf *out, size_t size
 static void backup_close(void *context, void *handle)
 {
     struct backup *backup = handle;
-    (void)context;
-    (void)close(backup->fd);
+    close(backup->fd);
     mem_free(backup);
 }
 

@@ -74,7 +74,7 @@ static void on_ended(void *context)
     struct operation *operation = context;
     operation->is_running = false;
     if (operation->agent->closing)
-        (void)error_set(&operation->error, ERROR_UNAVAILABLE, "the agent is stopping");
+        error_set(&operation->error, ERROR_UNAVAILABLE, "the agent is stopping");
     if (operation->type->finish != NULL)
         operation->type->finish(operation);
     else
@@ -87,7 +87,7 @@ static void on_heartbeat(uv_timer_t *timer)
     const struct agent *agent = timer->data;
     struct operation *operation = NULL;
     if (LIST_EMPTY(&agent->backups->operations))
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
     LIST_FOREACH (operation, &agent->backups->operations, link) {
         operation->owes_heartbeat = !operation->has_ended && operation->on_more != NULL;
         if (operation->owes_heartbeat)
@@ -115,7 +115,7 @@ static int start(struct operation *operation, struct error *error)
         operation->is_running = jobs_start(operation->agent->jobs, run, on_ended, operation);
         if (operation->is_running)
             return 0;
-        (void)error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
+        error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
     }
     operation->error = *error;
     on_ended(operation);
@@ -147,8 +147,7 @@ int operation_open(void *context, const char *name, const json_t *request,
         return -1;
     operation->on_more = on_more;
     operation->user = user;
-    (void)uv_timer_start(&agent->backups->heartbeat_timer, on_heartbeat, HEARTBEAT_MS,
-                         HEARTBEAT_MS);
+    uv_timer_start(&agent->backups->heartbeat_timer, on_heartbeat, HEARTBEAT_MS, HEARTBEAT_MS);
     *ret_operation = operation;
     return 0;
 }
@@ -157,7 +156,6 @@ int operation_read(void *context, void *handle, struct buf *out, size_t size_byt
                    enum api_log_state *ret_state, struct error *error)
 {
     struct operation *operation = handle;
-    (void)context, (void)error;
     *ret_state = API_LOG_WAIT;
     if (!operation->has_ended) {
         buf_append_text(out, operation->owes_heartbeat ? "\n" : "");
@@ -175,7 +173,6 @@ int operation_read(void *context, void *handle, struct buf *out, size_t size_byt
 void operation_close(void *context, void *handle)
 {
     struct operation *operation = handle;
-    (void)context;
     operation->on_more = NULL;
     atomic_store(&operation->cancelled, true);
     if (operation->has_ended)
@@ -196,5 +193,5 @@ static bool cancel_running(const struct agent *agent)
 void operations_close(struct agent *agent)
 {
     while (cancel_running(agent))
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "image/source.h"
 #include "images/loaded_images.h"
@@ -38,7 +39,6 @@ static int read_blob(void *context, const struct image_reference *reference, con
 {
     struct source *source = context;
     struct stream stream = {.sink = sink, .skipped_bytes = offset_bytes};
-    (void)reference, (void)size_bytes;
     pthread_mutex_lock(&source->lock);
     int result = repository_stream_file(source->target->repository, source->snapshot_id,
                                         digest_hex(digest), pass_on, &stream, error);
@@ -88,7 +88,7 @@ static int pull(struct operation *operation, struct source *source, struct error
     struct image_progress progress = {.cancelled = false};
     char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    (void)snprintf(reference, sizeof(reference), "%s@%s", options.name, operation->request->digest);
+    TEXT_FORMAT(reference, "%s@%s", options.name, operation->request->digest);
     return image_store_pull(operation->agent->image_store, reference, &from, &options, &progress,
                             digest, error);
 }

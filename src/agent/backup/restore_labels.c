@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "cluster/labels.h"
 #include "model/encoding/json_parser.h"
 #include "model/kube/shoal.h"
@@ -36,13 +37,12 @@ static void take_labels(struct agent *agent, const json_t *saved)
 static void on_labels_deleted(void *user, enum error_code code, const char *message,
                               struct bytes object)
 {
-    (void)user, (void)code, (void)message, (void)object;
 }
 
 void restore_labels(struct agent *agent)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", agent->name);
+    TEXT_FORMAT(key, MODEL_BACKUP_NODE_PREFIX "%s", agent->name);
     const struct store_object *object = core_get(agent->core, key);
     if (object == NULL)
         return;

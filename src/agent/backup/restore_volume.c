@@ -35,7 +35,7 @@ static int prepare(struct operation *operation, struct error *error)
         return error_set(error, ERROR_UNAVAILABLE, "node %s is copying another volume",
                          agent->name);
     json_t *about = pvc_first_manifest(pvc);
-    (void)json_object_set_new(about, "snapshot", json_string(operation->request->snapshot));
+    json_object_set_new(about, "snapshot", json_string(operation->request->snapshot));
     const struct volume_sizing sizing = pvc_sizing(agent, key);
     operation->volume.about = about;
     operation->volume.dedicated_bytes = sizing.dedicated_bytes;

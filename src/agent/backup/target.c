@@ -29,23 +29,23 @@ json_t *backup_settings_read(struct agent *agent, struct error *error)
 {
     const struct store_object *object = core_get(agent->core, MODEL_BACKUP_SETTINGS_KEY);
     if (object == NULL) {
-        (void)error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
+        error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
         return NULL;
     }
     json_t *settings = model_body_parse(object->body);
     if (vault_open(&agent->api_host, MODEL_BACKUP_SETTINGS_KEY, settings, error) < 0) {
-        (void)error_set(error, ERROR_DENIED,
-                        "cannot decrypt the settings; run `shoal backup configure` with the "
-                        "storage and the password");
+        error_set(error, ERROR_DENIED,
+                  "cannot decrypt the settings; run `shoal backup configure` with the "
+                  "storage and the password");
         json_decref(settings);
         return NULL;
     }
     for (size_t i = 0; i < SECRETS_COUNT; i++) {
         buf_auto_t plain = BUF_INIT;
         base64_decode(field_text(json_object_get(settings, "data"), secrets[i]), &plain);
-        (void)json_object_set_new(settings, secrets[i], json_string(buf_text(&plain)));
+        json_object_set_new(settings, secrets[i], json_string(buf_text(&plain)));
     }
-    (void)json_object_del(settings, "data");
+    json_object_del(settings, "data");
     return settings;
 }
 
@@ -58,10 +58,10 @@ int backup_settings_seal(struct agent *agent, const json_t *settings, struct buf
         buf_auto_t encoded = BUF_INIT;
         base64_encode(bytes_of_string(field_text(settings, secrets[i])), &encoded);
         if (encoded.size_bytes > 0)
-            (void)json_object_set_new(data, secrets[i], json_string(buf_text(&encoded)));
-        (void)json_object_del(stored, secrets[i]);
+            json_object_set_new(data, secrets[i], json_string(buf_text(&encoded)));
+        json_object_del(stored, secrets[i]);
     }
-    (void)json_object_set_new(stored, "data", data);
+    json_object_set_new(stored, "data", data);
     MEM_AUTO char *text = model_dump_generated(stored, &size_bytes);
     int result = vault_seal(&agent->api_host, MODEL_BACKUP_SETTINGS_KEY,
                             (struct bytes){(const uint8_t *)text, size_bytes}, body, error);
@@ -116,11 +116,11 @@ static int open_s3(struct target *target, const json_t *settings, const atomic_b
         .cancelled = cancelled};
     int result = -1;
     if (bucket == NULL || strchr(rest, '@') != NULL)
-        (void)error_set(error, ERROR_INVALID,
-                        "the storage must be s3:https://HOST/BUCKET[/PREFIX], without credentials");
+        error_set(error, ERROR_INVALID,
+                  "the storage must be s3:https://HOST/BUCKET[/PREFIX], without credentials");
     else if (options.s3.access_key_id == NULL || options.s3.secret_access_key == NULL)
-        (void)error_set(error, ERROR_INVALID,
-                        "S3 needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+        error_set(error, ERROR_INVALID,
+                  "S3 needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     else
         result = storage_open(&options, &target->storage, error);
     return result;
@@ -221,7 +221,7 @@ void target_add_tag(json_t *tags, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)json_array_append_new(tags, json_vsprintf(format, arguments));
+    json_array_append_new(tags, json_vsprintf(format, arguments));
     va_end(arguments);
 }
 

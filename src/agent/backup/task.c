@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "confirm.h"
 #include "export.h"
 #include "images.h"
@@ -24,9 +25,8 @@ _Static_assert(MODEL_BACKUP_POSITIONS_COUNT == REPOSITORY_POSITIONS_COUNT, "posi
 static void note_message(char field[static MODEL_BACKUP_MESSAGE_BYTES_MAX],
                          const struct error *error)
 {
-    (void)snprintf(field, MODEL_BACKUP_MESSAGE_BYTES_MAX, "%.*s",
-                   MODEL_BACKUP_MESSAGE_BYTES_MAX - 1,
-                   error->code != ERROR_NONE ? error->message : "");
+    snprintf(field, MODEL_BACKUP_MESSAGE_BYTES_MAX, "%.*s", MODEL_BACKUP_MESSAGE_BYTES_MAX - 1,
+             error->code != ERROR_NONE ? error->message : "");
 }
 
 /* Creates a volume's repository only in storage that has the cluster's. */
@@ -69,7 +69,7 @@ static int store_volume(struct backup_task *task, struct target *target, json_t 
                                              .fd = task->capture->tree.fd};
     struct repository_backup_result result;
     char tree[17];
-    (void)snprintf(tree, sizeof(tree), "%016" PRIx64, task->capture->tree_id);
+    TEXT_FORMAT(tree, "%016" PRIx64, task->capture->tree_id);
     target_add_tag(tags, "pvc=%s", strchr(task->backup.record.claim, '/') + 1);
     target_add_tag(tags, "size=%s", task->size);
     target_add_tag(tags, "tree=%s", tree);
@@ -98,9 +98,9 @@ static int store_cluster(struct backup_task *task, struct target *target, json_t
     *ret_wall_ms = agent_now().wall_ms;
     int code = export_objects(task->agent, task->cancelled, &export, error);
     if (export.sealed_count > 0)
-        (void)error_set(warning, ERROR_DENIED,
-                        "%zu Secrets or alert receivers cannot be decrypted; recreate them",
-                        export.sealed_count);
+        error_set(warning, ERROR_DENIED,
+                  "%zu Secrets or alert receivers cannot be decrypted; recreate them",
+                  export.sealed_count);
     if (code == 0)
         code = backup_images_store(task, target, export.images, tags, warning, error);
     if (!export.has_applications)
@@ -190,9 +190,9 @@ static int back_up(struct backup_task *task, struct target *target, struct error
         record->good_sequence = record->suspect_sequence = record->checked_wall_ms =
             record->verified_wall_ms = 0;
     if (model_backup_highest_epoch(target->marks, mark.subject) > mark.epoch)
-        (void)error_set(&warning, ERROR_CONFLICT,
-                        "a backup from after a failover counts as the latest, because no majority "
-                        "confirmed that this node has the volume; run `shoal backup run` again");
+        error_set(&warning, ERROR_CONFLICT,
+                  "a backup from after a failover counts as the latest, because no majority "
+                  "confirmed that this node has the volume; run `shoal backup run` again");
     record->series = mark.series; /* Even a failed backup may store images in this series. */
     json_auto_t *tags = json_array();
     target_add_tag(tags, "cluster=%.*s", MODEL_BACKUP_CLUSTER_CHARS, task->agent->cluster_id);
@@ -233,18 +233,17 @@ static int check_data(struct backup_task *task, struct target *target, struct er
         damage.code != ERROR_NONE && (record->damage[0] == '\0' || result.damaged_files_count > 0 ||
                                       result.incomplete_count == result.snapshots_count);
     if (result.incomplete_count > 0)
-        (void)error_set(
-            &damage, ERROR_CORRUPT, "%zu of %zu snapshots cannot be restored in full; %s",
-            result.incomplete_count, result.snapshots_count,
-            has_new_damage ? "check the storage, and run `shoal backup run`"
-                           : "a backup made after the damage was found is not affected");
+        error_set(&damage, ERROR_CORRUPT, "%zu of %zu snapshots cannot be restored in full; %s",
+                  result.incomplete_count, result.snapshots_count,
+                  has_new_damage ? "check the storage, and run `shoal backup run`"
+                                 : "a backup made after the damage was found is not affected");
     if (damage.code == ERROR_NONE && target_list(target, error) < 0)
         return -1;
     if (damage.code == ERROR_NONE && record->sequence != 0 &&
         !model_backup_is_present(record, target->marks)) {
         has_new_damage = true;
-        (void)error_set(&damage, ERROR_CORRUPT,
-                        "the last backup is missing from the storage; run `shoal backup run`");
+        error_set(&damage, ERROR_CORRUPT,
+                  "the last backup is missing from the storage; run `shoal backup run`");
     }
     note_message(record->damage, &damage);
     model_backup_note_checked(record, (struct model_backup_sample){sample.from, sample.until},
@@ -256,8 +255,8 @@ static int check_data(struct backup_task *task, struct target *target, struct er
 
 static void fail_task(struct backup_task *task, const struct error *error)
 {
-    (void)error_set(&task->error, error->code, "%s%s",
-                    task->kind == MODEL_BACKUP_VERIFY ? "cannot verify it: " : "", error->message);
+    error_set(&task->error, error->code, "%s%s",
+              task->kind == MODEL_BACKUP_VERIFY ? "cannot verify it: " : "", error->message);
 }
 
 void backup_task_store(struct backup_task *task)
@@ -279,7 +278,7 @@ static void follow_backup(struct backup_task *task)
     (void)check_data(task, &task->target, &ERROR_INIT);
     if (remove_expired(task, &task->target, &failure) == 0 || record->warning[0] != '\0')
         return;
-    (void)error_prefix(&failure, "cannot remove old backups");
+    error_prefix(&failure, "cannot remove old backups");
     note_message(record->warning, &failure);
 }
 

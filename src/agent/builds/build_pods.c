@@ -34,14 +34,13 @@ struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16]
                                   ? podspec_new(bytes_of_buf(&pod->body), error)
                                   : NULL;
     if (podspec == NULL || !is_build_pod(&podspec->spec))
-        (void)error_set(error, ERROR_INVALID,
-                        "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
-                        ", and without a Localhost seccomp profile");
+        error_set(error, ERROR_INVALID,
+                  "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
+                  ", and without a Localhost seccomp profile");
     else if (cluster_wide &&
              strcmp(podspec->spec.namespace_name, MODEL_BUILD_CLUSTER_NAMESPACE) != 0)
-        (void)error_set(
-            error, ERROR_INVALID,
-            "a build for the whole cluster needs a Pod in " MODEL_BUILD_CLUSTER_NAMESPACE);
+        error_set(error, ERROR_INVALID,
+                  "a build for the whole cluster needs a Pod in " MODEL_BUILD_CLUSTER_NAMESPACE);
     else
         return podspec;
     podspec_free(podspec);
@@ -61,7 +60,6 @@ bool build_pod_is_abandoned(struct agent *agent, const uint8_t uid[static 16])
 
 static void on_deleted(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_CONFLICT)
         agent_warn("cannot delete the pod of a build: %s", message);
 }

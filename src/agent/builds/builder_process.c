@@ -9,6 +9,7 @@
 
 #include "agent_internal.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "builds_internal.h"
 #include "image/user_overlay.h"
@@ -27,7 +28,7 @@ static json_t *array_of(const char *const *strings, size_t count)
 {
     json_t *array = json_array();
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(array, json_string(strings[i]));
+        json_array_append_new(array, json_string(strings[i]));
     return array;
 }
 
@@ -36,7 +37,7 @@ static json_t *setup_of(const struct agent_build *build, const struct runtime_jo
     const struct kube_security_context *security =
         build->podspec->spec.fields.containers.items[0]->security_context;
     json_t *setup = builder_setup(join, build->namespace_name);
-    (void)json_object_update_new(
+    json_object_update_new(
         setup,
         json_pack("{s:s+, s:b, s:b, s:o, s:b, s:b}", "images", build->agent->options->data_dir,
                   "/images", "nonRoot", (int)security->run_as_non_root, "noNewPrivileges",
@@ -58,7 +59,7 @@ static int start_in(struct agent_build *build, const struct runtime_join *join, 
         return error_set_errno(error, errno, "cannot prepare the build");
     if (builder_start(join, build->builder_fd, &build->builder, error) < 0)
         return -1;
-    (void)close(build->builder_fd);
+    close(build->builder_fd);
     build->builder_fd = -1;
     if (!build->excludes_tenants)
         cache_mounts_lend(build);
@@ -74,7 +75,7 @@ int builder_process_start(struct agent_build *build, struct error *error)
     int result = runtime_join_container(build->agent->runtime, build->pod_id, &arena, &join, error);
     if (result == 0) {
         result = start_in(build, &join, error);
-        (void)close(join.netns_fd);
+        close(join.netns_fd);
     }
     arena_fini(&arena);
     return result;
@@ -93,9 +94,8 @@ static json_t *report_sandbox(struct agent_build *build, const char *why_root)
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
     if (build->namespace_name != NULL && !build->has_reported_sandbox) {
         if (why_root[0] != '\0')
-            (void)snprintf(message, sizeof(message),
-                           "a build of namespace %s ran without a user namespace: %s",
-                           build->namespace_name, why_root);
+            TEXT_FORMAT(message, "a build of namespace %s ran without a user namespace: %s",
+                        build->namespace_name, why_root);
         jobs_call(build->agent->jobs, set_root_problem, message);
     }
     build->has_reported_sandbox = true;
@@ -129,7 +129,7 @@ static void look_up(void *owner, void *context)
     const char *secrets = buf_text(&build->pull_secrets);
     lookup->error = ERROR_INIT;
     if (agent->closing || agent_pod_find(agent, build->pod_uid) == NULL) {
-        (void)error_set(&lookup->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
+        error_set(&lookup->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
         return;
     }
     lookup->request =
@@ -147,9 +147,9 @@ static void look_up(void *owner, void *context)
         image_free(image);
         return;
     }
-    (void)snprintf(pin, sizeof(pin), "%s-base-%zu", build->pod_id, build->pins_count++);
+    TEXT_FORMAT(pin, "%s-base-%zu", build->pod_id, build->pins_count++);
     (void)image_store_pin(agent->image_store, pin, image->id, &lookup->error);
-    (void)snprintf(lookup->digest, sizeof(lookup->digest), "%s", image->manifest_digest);
+    TEXT_COPY(lookup->digest, image->manifest_digest);
     image_free(image);
 }
 
@@ -158,7 +158,7 @@ static json_t *resolve(struct agent_build *build, const char *name, struct error
     struct lookup lookup = {.build = build, .name = name};
     struct peers_progress sender = {.node = 0};
     if (build->pins_count == BASES_MAX) {
-        (void)error_set(error, ERROR_LIMIT, "a build is limited to %d base images", BASES_MAX);
+        error_set(error, ERROR_LIMIT, "a build is limited to %d base images", BASES_MAX);
         return NULL;
     }
     jobs_call(build->agent->jobs, look_up, &lookup);
@@ -254,9 +254,9 @@ static json_t *load(struct agent_build *build, struct error *error)
         return NULL;
     int verdict =
         image_store_load_fd(build->agent->image_store, fd, &options, &result.loaded, error);
-    (void)close(fd);
+    close(fd);
     if (verdict < 0 && error->code == ERROR_LIMIT)
-        (void)error_prefix(error, "the image exceeds the build's disk limit or a limit on images");
+        error_prefix(error, "the image exceeds the build's disk limit or a limit on images");
     if (verdict < 0)
         return NULL;
     jobs_call(build->agent->jobs, announce, &result);

@@ -96,20 +96,19 @@ static void explain_exit(struct agent_build *build)
     bool is_stopped =
         runtime_pod_status(build->agent->runtime, build->pod_id, &status, &ignored) < 0;
     if (!is_stopped && strcmp(status.reason, RUNTIME_EVICTED) == 0)
-        (void)error_set(&build->error, ERROR_LIMIT, "the build's pod was evicted: %s",
-                        status.message);
+        error_set(&build->error, ERROR_LIMIT, "the build's pod was evicted: %s", status.message);
     else if (!is_stopped && strcmp(status.containers[0].last.reason, "OOMKilled") == 0)
-        (void)error_set(&build->error, ERROR_LIMIT, "the build exceeded its memory limit");
+        error_set(&build->error, ERROR_LIMIT, "the build exceeded its memory limit");
     else if (is_stopped || status.terminating)
-        (void)error_set(&build->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
+        error_set(&build->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
     else if (build->builder_error.code != ERROR_NONE)
         build->error = build->builder_error;
     else if (code == 128 + SIGKILL)
-        (void)error_set(&build->error, ERROR_LIMIT,
-                        "the builder was killed, probably for exceeding its memory limit");
+        error_set(&build->error, ERROR_LIMIT,
+                  "the builder was killed, probably for exceeding its memory limit");
     else
-        (void)error_set(&build->error, ERROR_IO, "the builder failed (wait status 0x%x)",
-                        (unsigned int)build->wait_status);
+        error_set(&build->error, ERROR_IO, "the builder failed (wait status 0x%x)",
+                  (unsigned int)build->wait_status);
 }
 
 static void on_builder_ended(void *context)
@@ -130,7 +129,7 @@ static void cancel(struct agent_build *build, int signal_number)
 /* Ends a build early. May free it. */
 static void stop(struct agent_build *build, const char *reason)
 {
-    (void)error_set(&build->error, ERROR_UNAVAILABLE, "%s", reason);
+    error_set(&build->error, ERROR_UNAVAILABLE, "%s", reason);
     cancel(build, SIGKILL);
     if (build->state != BUILD_RUNNING)
         end(build);
@@ -163,7 +162,7 @@ static void start(struct agent_build *build)
         return;
     cancel(build, SIGKILL);
     (void)waitpid(build->builder.pid, NULL, 0);
-    (void)error_set(&build->error, ERROR_UNAVAILABLE, "the node cannot start a thread");
+    error_set(&build->error, ERROR_UNAVAILABLE, "the node cannot start a thread");
     end(build);
 }
 
@@ -185,14 +184,13 @@ static void on_start_timer(uv_timer_t *timer)
 
 static void start_soon(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->builds->start_timer, on_start_timer, 0, 0);
+    uv_timer_start(&agent->builds->start_timer, on_start_timer, 0, 0);
 }
 
 /* ---- The client's streams */
 
 static void on_allocate(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
-    (void)handle, (void)suggested_bytes;
     *buffer = uv_buf_init(mem_alloc(READ_BYTES, 1), READ_BYTES);
 }
 
@@ -208,16 +206,15 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
     if (size_bytes >= 0)
         return;
     build->output_ended = true;
-    (void)uv_read_stop(stream);
+    uv_read_stop(stream);
     finish(build);
 }
 
 static void host_build_pause(void *context, void *handle, bool paused)
 {
     struct agent_build *build = handle;
-    (void)context;
     if (paused || build->output_ended)
-        (void)uv_read_stop((uv_stream_t *)&build->stream);
+        uv_read_stop((uv_stream_t *)&build->stream);
     else
         (void)uv_read_start((uv_stream_t *)&build->stream, on_allocate, on_read);
 }
@@ -225,14 +222,13 @@ static void host_build_pause(void *context, void *handle, bool paused)
 static size_t host_build_queued_bytes(void *context, void *handle)
 {
     const struct agent_build *build = handle;
-    (void)context;
     return uv_stream_get_write_queue_size((const uv_stream_t *)&build->stream);
 }
 
 static void on_written(uv_write_t *request, int status)
 {
     struct agent_build *build = request->handle->data;
-    (void)status; /* A builder that has stopped reading reports why. */
+    /* A builder that has stopped reading reports why. */
     mem_free(request);
     if (build->has_client && host_build_queued_bytes(NULL, build) == 0)
         build->callbacks.on_input_sent(build->callbacks.user);
@@ -241,13 +237,12 @@ static void on_written(uv_write_t *request, int status)
 static void host_build_write(void *context, void *handle, struct bytes data)
 {
     struct agent_build *build = handle;
-    (void)context;
     build->input_bytes += data.size_bytes;
     if (build->input_bytes > MODEL_BUILD_INPUT_BYTES_MAX) {
-        (void)error_set(&build->error, ERROR_LIMIT,
-                        "the build context is larger than %u GiB; list what the build does not "
-                        "need in .dockerignore",
-                        (unsigned int)(MODEL_BUILD_INPUT_BYTES_MAX >> 30));
+        error_set(&build->error, ERROR_LIMIT,
+                  "the build context is larger than %u GiB; list what the build does not "
+                  "need in .dockerignore",
+                  (unsigned int)(MODEL_BUILD_INPUT_BYTES_MAX >> 30));
         cancel(build, SIGKILL);
         return;
     }
@@ -263,14 +258,12 @@ static void host_build_write(void *context, void *handle, struct bytes data)
 static void host_build_end_input(void *context, void *handle)
 {
     struct agent_build *build = handle;
-    (void)context;
     if (uv_is_writable((uv_stream_t *)&build->stream))
         (void)uv_shutdown(&build->shutdown, (uv_stream_t *)&build->stream, NULL);
 }
 
 static void host_build_resize(void *context, void *handle, uint16_t rows, uint16_t columns)
 {
-    (void)context, (void)handle, (void)rows, (void)columns;
 }
 
 static void host_build_close(void *context, void *handle)
@@ -370,10 +363,10 @@ static void cancel_overdue_builds(struct agent *agent)
         if (build->state != BUILD_RUNNING || atomic_load(&build->progress.cancelled) ||
             !build_is_overdue(build->namespace_name, uv_now(agent->loop) - build->started_ms))
             continue;
-        (void)error_set(&build->error, ERROR_LIMIT,
-                        "a build in a namespace is limited to %d hours; split its longest step, or "
-                        "run it again to continue from the cache",
-                        BUILD_HOURS_MAX);
+        error_set(&build->error, ERROR_LIMIT,
+                  "a build in a namespace is limited to %d hours; split its longest step, or "
+                  "run it again to continue from the cache",
+                  BUILD_HOURS_MAX);
         cancel(build, SIGTERM);
     }
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "builds_internal.h"
 #include "dirtree/dirtree.h"
@@ -30,11 +31,11 @@ static void format_name(struct agent *agent, const char *namespace_name, char na
         namespace_name != NULL && loaded_namespace_exists(agent, namespace_name, &owner);
     KUBE_LOCAL_TREE(owner_reference, reference, owner);
     if (namespace_name == NULL)
-        (void)snprintf(name, NAME_MAX, CLUSTER_NAME);
+        snprintf(name, NAME_MAX, CLUSTER_NAME);
     else if (exists)
-        (void)snprintf(name, NAME_MAX, "%s.%s", namespace_name, reference->uid);
+        snprintf(name, NAME_MAX, "%s.%s", namespace_name, reference->uid);
     else
-        (void)snprintf(name, NAME_MAX, "%s", namespace_name);
+        snprintf(name, NAME_MAX, "%s", namespace_name);
 }
 
 void cache_mounts_lend(struct agent_build *build)
@@ -43,11 +44,11 @@ void cache_mounts_lend(struct agent_build *build)
     char name[NAME_MAX];
     const char *data_dir = build->agent->options->data_dir;
     for (size_t i = 0; i < sizeof(parents) / sizeof(parents[0]); i++) {
-        (void)snprintf(build->cache_dir, sizeof(build->cache_dir), "%s/%s", data_dir, parents[i]);
+        TEXT_FORMAT(build->cache_dir, "%s/%s", data_dir, parents[i]);
         (void)mkdir(build->cache_dir, 0700);
     }
     format_name(build->agent, build->namespace_name, name);
-    (void)snprintf(build->cache_dir, sizeof(build->cache_dir), "%s/build/cache/%s", data_dir, name);
+    TEXT_FORMAT(build->cache_dir, "%s/build/cache/%s", data_dir, name);
     (void)renameat(AT_FDCWD, build->cache_dir, build->scratch_fd, BUILDER_CACHE);
 }
 
@@ -63,7 +64,7 @@ void cache_mounts_return(const struct agent_build *build)
     if (!size.is_incomplete && size.bytes <= CACHE_BYTES_MAX &&
         renameat(work_fd, "cache", AT_FDCWD, build->cache_dir) == 0)
         (void)utimensat(AT_FDCWD, build->cache_dir, NULL, AT_SYMLINK_NOFOLLOW);
-    (void)close(work_fd);
+    close(work_fd);
 }
 
 static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
@@ -71,7 +72,7 @@ static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
     char namespace_name[NAME_MAX], current[NAME_MAX];
     struct stat status;
     struct space disk;
-    (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)strcspn(name, "."), name);
+    TEXT_FORMAT(namespace_name, "%.*s", (int)strcspn(name, "."), name);
     bool is_cluster = strcmp(name, CLUSTER_NAME) == 0;
     format_name(agent, is_cluster ? NULL : namespace_name, current);
     return strcmp(name, current) == 0 && (is_cluster || strchr(name, '.') != NULL) &&
@@ -83,12 +84,12 @@ static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
 void cache_mounts_expire(struct agent *agent)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/build/cache", agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/build/cache", agent->options->data_dir);
     DIR *directory = opendir(path);
     if (directory == NULL)
         return;
     for (const struct dirent *entry = NULL; (entry = readdir(directory)) != NULL;)
         if (entry->d_name[0] != '.' && !is_wanted(agent, dirfd(directory), entry->d_name))
             (void)runtime_discard(agent->runtime, dirfd(directory), entry->d_name);
-    (void)closedir(directory);
+    closedir(directory);
 }

@@ -32,7 +32,6 @@ struct acme_calls {
 
 static wall_ms_t read_job_clock(void *context)
 {
-    (void)context;
     return agent_now().wall_ms;
 }
 
@@ -63,7 +62,7 @@ static void report_call(struct acme_job *job, const char *error)
         .ticket = job->ticket, .error = error, .object = step.object};
     job->step = (struct acme_step){.object = NULL};
     if (!job->agent->closing) {
-        (void)uv_timer_stop(&job->timer);
+        uv_timer_stop(&job->timer);
         agent_step(job->agent, &(struct event){.kind = EVENT_ACME, .acme = &result});
     }
     acme_step_fini(&step);
@@ -101,9 +100,9 @@ void acme_calls_start(struct agent *agent, const struct effect *effect)
     job->duration_ms = effect->duration_ms;
     atomic_store(&job->cancelled, false);
     if (jobs_start(agent->jobs, run_call, on_called, job))
-        (void)uv_timer_start(&job->timer, on_late, job->duration_ms + WORKER_GRACE_MS, 0);
+        uv_timer_start(&job->timer, on_late, job->duration_ms + WORKER_GRACE_MS, 0);
     else
-        (void)uv_timer_start(&job->timer, on_no_thread, 0, 0);
+        uv_timer_start(&job->timer, on_no_thread, 0, 0);
 }
 
 /* ---- The host */

@@ -106,7 +106,6 @@ static wall_ms_t read_clock(void *context)
 
 static void on_alarm(int number)
 {
-    (void)number;
     atomic_store(&is_late, true);
 }
 
@@ -172,9 +171,9 @@ static int take_outcome(json_t *order, struct bytes text, struct error *error)
         !is_only_for(status->challenges, before->spec->hosts) ||
         !is_only_for(status->records, before->spec->dns01->hosts))
         return worker_reject(error);
-    (void)json_object_set_new(order, "status", slice_parse(status->json));
+    json_object_set_new(order, "status", slice_parse(status->json));
     if (outcome->data.size_bytes == 0)
-        (void)json_object_del(order, "data");
+        json_object_del(order, "data");
     return 0;
 }
 

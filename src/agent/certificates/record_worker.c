@@ -10,6 +10,7 @@
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dns/update.h"
 #include "http/client.h"
 #include "model/kube/shoal.h"
@@ -135,7 +136,7 @@ static int update_zone(const struct record_change *change, struct error *error)
     struct http_url url = {.port = (uint16_t)settings->port};
     struct dns_query query = {.id = (uint16_t)randombytes_random(), .type = DNS_TYPE_SOA};
     struct dns_name zone;
-    (void)snprintf(url.host, sizeof(url.host), "%s", settings->nameserver);
+    TEXT_COPY(url.host, settings->nameserver);
     if (secret.size_bytes == 0 || !base64_is_valid(buf_text(&secret_text)))
         return error_set(error, ERROR_INVALID, "the Secret's tsigSecret must be in base64");
     if (!dns_name_parse(settings->tsig_key_name, &server.key.name) ||
@@ -165,7 +166,7 @@ static int prepare_record_worker(struct worker_task *task, struct error *error)
     const struct bytes key_authorization = bytes_of_string(worker_take_string(&fields));
     if (sodium_init() < 0)
         return error_set(error, ERROR_INTERNAL, "cannot initialize libsodium");
-    (void)crypto_hash_sha256(digest, key_authorization.data, key_authorization.size_bytes);
+    crypto_hash_sha256(digest, key_authorization.data, key_authorization.size_bytes);
     base64url_encode((struct bytes){digest, sizeof(digest)}, &change->value);
     if (!change->provider->httpreq->is_set)
         return 0;

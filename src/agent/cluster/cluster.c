@@ -28,7 +28,6 @@ void cluster_free(struct agent *agent)
 
 static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_EXISTS)
         agent_warn("cannot create a cluster key: %s", message);
 }
@@ -48,10 +47,10 @@ static void create_missing(uv_timer_t *timer)
         memset(&key, 0, sizeof(key));
     }
     if (!missing)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 void secrets_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->cluster->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
+    uv_timer_start(&agent->cluster->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
 }

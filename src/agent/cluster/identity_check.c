@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "keys/keys.h"
@@ -51,7 +52,6 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
                       const struct error *error)
 {
     struct identity_run *run = context;
-    (void)to_id;
     identity_check_take(run->agent->cluster->check, agent_now().boot_ms,
                         &(struct event){.kind = EVENT_STREAM_FAILED,
                                         .address = *address,
@@ -83,7 +83,7 @@ static int reject(const struct agent *agent, const struct identity_result *resul
     };
     char where[ADDRESS_TEXT_BYTES_MAX] = "";
     if (result->verdict != IDENTITY_FREE)
-        (void)address_format(&result->other, where);
+        address_format(&result->other, where);
     return error_set(error, ERROR_CONFLICT,
                      "%s %s%s. To add this host as a new node, use another, empty --data-dir, and "
                      "keep this one: its volumes may have data that no other node has. To replace "
@@ -125,7 +125,6 @@ static void on_tick(uv_timer_t *timer)
 
 static bool restore_member(void *context, struct bytes key, struct bytes value)
 {
-    (void)key;
     identity_check_restore(context, value);
     return true;
 }
@@ -154,7 +153,7 @@ static int begin(struct agent *agent, struct error *error)
     stepper_restrict_sends(agent, agent->cluster->check, 0);
     effects_init(&run->effects);
     loop_timer_init(agent, &run->timer, run);
-    (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
+    uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
     for (size_t i = 0; i < agent->seeds_count; i++)
         identity_check_add_peer(agent->cluster->check, &agent->seeds[i]);
     return disk_each(agent->disk, DISK_MEMBERS, restore_member, agent->cluster->check, error);
@@ -169,7 +168,7 @@ static struct identity_result await_result(struct agent *agent)
             identity_check_result(agent->cluster->check, agent_now().boot_ms);
         if (result.verdict != IDENTITY_UNDECIDED || agent->closing)
             return result;
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     }
 }
 
@@ -200,7 +199,7 @@ static int write_meta(struct agent *agent, const char *key, const char *value, s
 
 static const char *format_id(const struct agent *agent, char text[static 17])
 {
-    (void)snprintf(text, 17, "%016" PRIx64, agent->identity.id);
+    snprintf(text, 17, "%016" PRIx64, agent->identity.id);
     return text;
 }
 
@@ -228,7 +227,7 @@ static int raise_generation(struct agent *agent, uint64_t known, struct error *e
     if (known < agent->generation || known >= GENERATION_MAX)
         return 0;
     agent->generation = known + 1;
-    (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
+    TEXT_FORMAT(text, "%" PRIu64, agent->generation);
     return write_meta(agent, "generation", text, error);
 }
 
@@ -247,8 +246,8 @@ int identity_open(struct agent *agent, struct error *error)
         return !is_marked && mark_rejected(agent, error) < 0 ? -1 : reject(agent, &result, error);
     }
     if (result.is_unconfirmed && !agent->options->take_over)
-        (void)uv_timer_start(&agent->cluster->identity_run->timer, on_tick, UNCONFIRMED_TICK_MS,
-                             UNCONFIRMED_TICK_MS);
+        uv_timer_start(&agent->cluster->identity_run->timer, on_tick, UNCONFIRMED_TICK_MS,
+                       UNCONFIRMED_TICK_MS);
     else
         identity_close(agent);
     if (is_marked && write_meta(agent, REJECTED_KEY, NULL, error) < 0)
@@ -303,10 +302,10 @@ void identity_stop_pods(struct agent *agent)
     uv_timer_t *timer = MEM_NEW(uv_timer_t);
     ASSERT(uv_timer_init(agent->loop, timer) == 0);
     timer->data = &stopping;
-    (void)uv_timer_start(timer, on_stop_timer, STOP_MS_MAX, 0);
+    uv_timer_start(timer, on_stop_timer, STOP_MS_MAX, 0);
     runtime_shutdown(stopping.runtime, STOP_GRACE_MS, on_stopped, &stopping);
     while (!stopping.done)
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)timer, loop_free_handle);
     runtime_close(stopping.runtime);
 }

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "keys/keys.h"
 #include "seeds.h"
 #include "service_manager.h"
@@ -38,7 +39,6 @@ static void on_message(void *context, const struct net_origin *from, struct byte
     buf_auto_t ring = BUF_INIT;
     struct error error = ERROR_INIT;
     size_t consumed_bytes = 0;
-    (void)from;
     if (join->joined)
         return;
     wire_arena_init(&arena, (size_t)1 << 20);
@@ -59,15 +59,13 @@ static struct error explain_port(const struct address *address, struct error fai
 {
     char ip[ADDRESS_TEXT_BYTES_MAX];
     if (address->port == AGENT_API_PORT_DEFAULT)
-        (void)error_set(&failure, failure.code,
-                        "cannot join at port %d, which is normally the API's; nodes join at port "
-                        "%d, so use --join %s",
-                        AGENT_API_PORT_DEFAULT, NET_PORT_DEFAULT,
-                        address_format_ip(address->ip, ip));
+        error_set(&failure, failure.code,
+                  "cannot join at port %d, which is normally the API's; nodes join at port "
+                  "%d, so use --join %s",
+                  AGENT_API_PORT_DEFAULT, NET_PORT_DEFAULT, address_format_ip(address->ip, ip));
     else if (address->port != NET_PORT_DEFAULT)
-        (void)error_prefix(&failure,
-                           "check that %u is the port of that node's --listen (default: %d)",
-                           address->port, NET_PORT_DEFAULT);
+        error_prefix(&failure, "check that %u is the port of that node's --listen (default: %d)",
+                     address->port, NET_PORT_DEFAULT);
     return failure;
 }
 
@@ -76,10 +74,9 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
 {
     struct join *join = context;
     const struct error error = explain_port(address, *cause);
-    (void)to_id;
     if (strcmp(join->last_logged, error.message) != 0) {
         agent_warn("joining: %s", error.message);
-        (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error.message);
+        TEXT_COPY(join->last_logged, error.message);
     }
     unsigned rejections_max = keys_are_known(join->agent) ? 1 : REJECTIONS_MAX;
     if (error.code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
@@ -100,8 +97,7 @@ static void send_request(uv_timer_t *timer)
     if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !keys_are_known(agent))
         service_manager_ready("Waiting to join the cluster");
     if (keys_are_known(agent) && (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
-        (void)error_set(&join->rejection, ERROR_TIMEOUT,
-                        "cannot join the cluster: no seed responded");
+        error_set(&join->rejection, ERROR_TIMEOUT, "cannot join the cluster: no seed responded");
         uv_stop(agent->loop);
     }
     wire_put_key_request(&payload, &request);
@@ -127,9 +123,9 @@ int join_run(struct agent *agent, struct error *error)
     }
     agent_log("requesting admission from the nodes given with --join");
     loop_timer_init(agent, &join->timer, join);
-    (void)uv_timer_start(&join->timer, send_request, 0, REQUEST_INTERVAL_MS);
+    uv_timer_start(&join->timer, send_request, 0, REQUEST_INTERVAL_MS);
     while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
-        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+        uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
     if (join->rejection.code != ERROR_NONE && keys_are_known(agent)) {
         agent_warn("cannot get newer keys with the token (%s); continuing with the keys on disk",

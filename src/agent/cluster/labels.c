@@ -82,13 +82,13 @@ static json_t *changed_labels(const struct agent *agent, const struct model_pair
     KUBE_FOREACH (label, *labels) {
         size_t at = find_label(first, count, label.key);
         if (at == count || !bytes_equal_string(first[at].value, label.value))
-            (void)json_object_set_new(changes, label.key, json_string(label.value));
+            json_object_set_new(changes, label.key, json_string(label.value));
     }
     for (size_t i = 0; i < count; i++) {
         MEM_AUTO char *text =
             mem_strndup((const char *)first[i].name.data, first[i].name.size_bytes);
         if (model_pairs_get(labels, text) == NULL)
-            (void)json_object_set_new(changes, text, json_null());
+            json_object_set_new(changes, text, json_null());
     }
     return changes;
 }
@@ -148,14 +148,14 @@ json_t *labels_describe(const struct wire_member *record)
 {
     json_t *labels = json_object(), *taints = json_array();
     for (size_t i = 0; i < record->labels_count; i++)
-        (void)json_object_setn_new(labels, (const char *)record->labels[i].name.data,
-                                   record->labels[i].name.size_bytes,
-                                   label_text(record->labels[i].value));
+        json_object_setn_new(labels, (const char *)record->labels[i].name.data,
+                             record->labels[i].name.size_bytes,
+                             label_text(record->labels[i].value));
     for (size_t i = 0; i < record->taints_count; i++)
-        (void)json_array_append_new(taints, json_pack("{s:o, s:o, s:o}", "key",
-                                                      label_text(record->taints[i].name), "value",
-                                                      label_text(record->taints[i].value), "effect",
-                                                      label_text(record->taints[i].effect)));
+        json_array_append_new(taints, json_pack("{s:o, s:o, s:o}", "key",
+                                                label_text(record->taints[i].name), "value",
+                                                label_text(record->taints[i].value), "effect",
+                                                label_text(record->taints[i].effect)));
     return json_pack("{s:{s:o, s:o*}, s:{s:o, s:b}}", "metadata", "labels", labels, "annotations",
                      model_node_annotations(record->annotations), "spec", "taints", taints,
                      "unschedulable", (int)record->unschedulable);
@@ -184,8 +184,8 @@ void labels_note_rename(struct agent *agent)
     json_t *stored = json_object();
     json_auto_t *patch = json_pack("{s:{s:o}}", "labels", MODEL_LABEL_RENAMED_AT,
                                    json_sprintf("%llu", (unsigned long long)agent_now().wall_ms));
-    (void)json_object_update(stored, agent->cluster->labels);
-    (void)json_object_update_recursive(stored, patch);
+    json_object_update(stored, agent->cluster->labels);
+    json_object_update_recursive(stored, patch);
     save_labels(agent, stored);
 }
 
@@ -202,7 +202,7 @@ bool labels_detect_gpus(struct agent *agent)
     if (previous != NULL ? json_equal(gpus, previous) : json_object_size(gpus) == 0)
         return false;
     json_t *stored = json_pack("{s:O}", "gpus", gpus);
-    (void)json_object_update_missing(stored, agent->cluster->labels);
+    json_object_update_missing(stored, agent->cluster->labels);
     save_labels(agent, stored);
     return true;
 }
@@ -213,9 +213,9 @@ void labels_set(void *context, const json_t *node)
     KUBE_LOCAL_TREE(node, edited, node);
     json_auto_t *taints = json_array(), *map = json_object();
     KUBE_FOREACH (taint, edited->spec->taints)
-        (void)json_array_append_new(taints, slice_parse(taint->json));
+        json_array_append_new(taints, slice_parse(taint->json));
     KUBE_FOREACH (pair, edited->metadata->annotations)
-        (void)json_object_set_new(map, pair.key, json_string(pair.value));
+        json_object_set_new(map, pair.key, json_string(pair.value));
     MEM_AUTO char *annotations =
         json_object_size(map) > 0 ? json_dumps(map, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     json_t *gpus = json_object_get(agent->cluster->labels, "gpus");

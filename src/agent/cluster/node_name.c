@@ -9,6 +9,7 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "labels.h"
@@ -26,7 +27,7 @@ int node_name_choose(struct agent *agent, struct error *error)
         return error_set(error, ERROR_INVALID, "--name is longer than %zu characters",
                          sizeof(agent->name) - 1);
     if (name != NULL)
-        (void)snprintf(agent->name, sizeof(agent->name), "%s", name);
+        TEXT_COPY(agent->name, name);
     agent->name[sizeof(agent->name) - 1] = '\0';
     for (char *c = agent->name; *c != '\0'; c++) /* Kubernetes node names are lowercase. */
         *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
@@ -57,16 +58,14 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
     struct stored_names *names = context;
     struct wire_arena arena;
     struct wire_member record;
-    (void)key;
     names->has_records = true;
     wire_arena_init(&arena, RECORD_ARENA_BYTES_MAX);
     const bool is_valid = wire_member_decode(value, &arena, &record) == WIRE_OK;
     const struct bytes first = is_valid ? first_name_of(&record) : (struct bytes){.data = NULL};
     if (is_valid && record.node == names->node) {
-        (void)snprintf(names->last, sizeof(names->last), "%.*s", (int)record.name.size_bytes,
-                       (const char *)record.name.data);
-        (void)snprintf(names->first, sizeof(names->first), "%.*s", (int)first.size_bytes,
-                       (const char *)first.data);
+        TEXT_FORMAT(names->last, "%.*s", (int)record.name.size_bytes,
+                    (const char *)record.name.data);
+        TEXT_FORMAT(names->first, "%.*s", (int)first.size_bytes, (const char *)first.data);
         names->address = record.address;
     } else if (first.size_bytes > 0 && bytes_equal_string(first, names->first)) {
         /* A record with the same address is an earlier identity of this host. */
@@ -88,8 +87,8 @@ static void read_name_file(const char *path, struct stored_names *names)
     const char *last = strtok_r(text, "\n", &rest), *first = strtok_r(NULL, "\n", &rest);
     if (first == NULL)
         return;
-    (void)snprintf(names->last, sizeof(names->last), "%s", last);
-    (void)snprintf(names->first, sizeof(names->first), "%s", first);
+    TEXT_COPY(names->last, last);
+    TEXT_COPY(names->first, first);
 }
 
 /* A failure is ignored, because the next start tries again. */
@@ -103,7 +102,7 @@ static void write_name_file(const char *path, const char *last, const char *firs
     if (fd < 0)
         return;
     (void)dprintf(fd, "%s\n%s\n", last, first);
-    (void)close(fd);
+    close(fd);
 }
 
 int node_name_restore(struct agent *agent, struct error *error)
@@ -119,7 +118,7 @@ int node_name_restore(struct agent *agent, struct error *error)
     if (differs && agent->options->name == NULL) {
         agent_log("the host is named %s, but the node keeps its name %s; use --name to change it",
                   agent->name, names.last);
-        (void)snprintf(agent->name, sizeof(agent->name), "%s", names.last);
+        TEXT_COPY(agent->name, names.last);
     } else if (differs) {
         agent_warn("node %s is now named %s; update the workloads that select it by name",
                    names.last, agent->name);
@@ -130,8 +129,7 @@ int node_name_restore(struct agent *agent, struct error *error)
         if (names.is_shared && strcmp(names.first, names.last) == 0)
             names.first[0] = '\0';
     }
-    (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name), "%s",
-                   names.first[0] != '\0' ? names.first : agent->name);
+    TEXT_COPY(agent->cluster->first_name, names.first[0] != '\0' ? names.first : agent->name);
     write_name_file(buf_text(&path), agent->name, agent->cluster->first_name);
     return 0;
 }
@@ -144,8 +142,7 @@ void node_name_check(struct agent *agent)
         if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
             !bytes_equal_string(first_name_of(member->record), agent->name))
             continue;
-        (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name),
-                       "%016" PRIx64, agent->identity.id);
+        TEXT_FORMAT(agent->cluster->first_name, "%016" PRIx64, agent->identity.id);
         break;
     }
     if (strcmp(agent->cluster->first_name, agent->name) == 0)

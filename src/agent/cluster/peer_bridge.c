@@ -83,15 +83,13 @@ static void finish(struct bridge *bridge)
 
 static void on_eof(void *context, struct net_tunnel *tunnel)
 {
-    (void)tunnel;
     finish(context);
 }
 
 static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
 {
     struct bridge *bridge = context;
-    (void)tunnel;
-    (void)error; /* The worker thread detects the error as a truncated or missing response. */
+    /* The worker thread detects the error as a truncated or missing response. */
     bridge->tunnel = NULL;
     finish(bridge);
 }
@@ -99,7 +97,6 @@ static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const str
 static void alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
     struct bridge *bridge = handle->data;
-    (void)suggested_bytes;
     *buffer = uv_buf_init(bridge->buffer, sizeof(bridge->buffer));
 }
 
@@ -135,7 +132,7 @@ void bridge_open(struct agent *agent, uint64_t node, int fd)
     ASSERT(uv_pipe_init(agent->loop, &bridge->pipe, 0) == 0);
     bridge->pipe.data = bridge;
     if (uv_pipe_open(&bridge->pipe, fd) < 0) {
-        (void)close(fd);
+        close(fd);
         drop(bridge);
     } else if (open_tunnel(agent, node, bridge) < 0 ||
                uv_read_start((uv_stream_t *)&bridge->pipe, alloc, on_read) < 0) {

@@ -7,6 +7,7 @@
 
 #include "agent/uninstall.h"
 #include "agent_internal.h"
+#include "base/text.h"
 #include "disk/disk.h"
 #include "os/file.h"
 #include "transport/net.h"
@@ -17,7 +18,7 @@
 
 static void path_of(const struct agent *agent, const char *name, char path[static PATH_BYTES_MAX])
 {
-    (void)snprintf(path, PATH_BYTES_MAX, "%.4000s/%s", agent->options->data_dir, name);
+    snprintf(path, PATH_BYTES_MAX, "%.4000s/%s", agent->options->data_dir, name);
 }
 
 /* Reads the peers file into `text`, which is empty on failure. */
@@ -46,8 +47,6 @@ static void write_peers(const struct agent *agent, const struct buf *text)
 static bool count_member(void *context, struct bytes key, struct bytes value)
 {
     size_t *count = context;
-    (void)key;
-    (void)value;
     return ++*count < 2;
 }
 
@@ -125,7 +124,7 @@ bool agent_has_peers(const char *data_dir)
 {
     char path[PATH_BYTES_MAX], line[FILE_BYTES_MAX] = "";
     size_t lines_count = 0;
-    (void)snprintf(path, sizeof(path), "%.4000s/peers", data_dir);
+    TEXT_FORMAT(path, "%.4000s/peers", data_dir);
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return false;

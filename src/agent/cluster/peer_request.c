@@ -39,8 +39,8 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
                             ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
                             : NULL;
     const char *message = field_text(json, "message");
-    (void)error_set(error, ERROR_NOT_FOUND, "%s",
-                    message[0] != '\0' ? message : "not found on the peer node");
+    error_set(error, ERROR_NOT_FOUND, "%s",
+              message[0] != '\0' ? message : "not found on the peer node");
     http_end(exchange);
     return -1;
 }

@@ -14,28 +14,24 @@ struct peer {
 static void peer_on_data(void *context, struct net_tunnel *tunnel, struct bytes data)
 {
     struct peer *peer = context;
-    (void)tunnel;
     peer->callbacks.on_data(peer->callbacks.context, data);
 }
 
 static void peer_on_writable(void *context, struct net_tunnel *tunnel)
 {
     struct peer *peer = context;
-    (void)tunnel;
     if (peer->callbacks.on_writable != NULL)
         peer->callbacks.on_writable(peer->callbacks.context);
 }
 
 static void peer_on_eof(void *context, struct net_tunnel *tunnel)
 {
-    (void)context;
     net_tunnel_shutdown(tunnel);
 }
 
 static void peer_on_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
 {
     struct peer *peer = context;
-    (void)tunnel;
     struct api_peer_callbacks callbacks = peer->callbacks;
     mem_free(peer);
     callbacks.on_closed(callbacks.context, error);
@@ -70,20 +66,17 @@ static int host_peer_open(void *context, uint64_t node, const struct api_peer_ca
 
 static int host_peer_write(void *context, void *peer, struct bytes data, struct error *error)
 {
-    (void)context;
     return net_tunnel_write(((struct peer *)peer)->tunnel, data, error);
 }
 
 static bool host_peer_is_writable(void *context, void *peer)
 {
-    (void)context;
     return net_tunnel_is_writable(((struct peer *)peer)->tunnel);
 }
 
 static void host_peer_pause(void *context, void *peer, bool paused)
 {
     struct net_tunnel *tunnel = ((struct peer *)peer)->tunnel;
-    (void)context;
     if (paused)
         net_tunnel_pause(tunnel);
     else
@@ -92,7 +85,6 @@ static void host_peer_pause(void *context, void *peer, bool paused)
 
 static void host_peer_close(void *context, void *peer)
 {
-    (void)context;
     net_tunnel_close(((struct peer *)peer)->tunnel);
     mem_free(peer);
 }

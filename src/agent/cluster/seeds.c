@@ -58,12 +58,12 @@ void seeds_load(struct agent *agent)
     seeds_resolve(agent);
     peer_file_load(agent);
     if (agent->cluster->resolving_count > 0)
-        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+        uv_run(agent->loop, UV_RUN_DEFAULT);
 }
 
 void seeds_watch(struct agent *agent)
 {
     if (agent->options->join_count > 0)
-        (void)uv_timer_start(&agent->cluster->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
-                             SEEDS_RESOLVE_MS);
+        uv_timer_start(&agent->cluster->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
+                       SEEDS_RESOLVE_MS);
 }

@@ -35,8 +35,7 @@ static void run(void *context)
                                          .bytes_per_ms_min = 1,
                                          .cancelled = webhook->cancelled};
     if (http_begin(&request, &exchange, &webhook->error) == 0 && http_status(exchange) / 100 != 2)
-        (void)error_set(&webhook->error, ERROR_UNAVAILABLE, "HTTP status %d",
-                        http_status(exchange));
+        error_set(&webhook->error, ERROR_UNAVAILABLE, "HTTP status %d", http_status(exchange));
     http_end(exchange);
     http_tls_free(tls);
 }
@@ -60,10 +59,10 @@ void webhook_post(void *context, const char *url, struct bytes body,
     webhook->user = user;
     buf_append_bytes(&webhook->body, body);
     if (http_url_parse(url, &webhook->url, &quoted) < 0)
-        (void)error_set(&webhook->error, ERROR_INVALID, "the URL's host or port is invalid");
+        error_set(&webhook->error, ERROR_INVALID, "the URL's host or port is invalid");
     else if (jobs_start(agent->jobs, run, finish, webhook))
         return;
     else
-        (void)error_set(&webhook->error, ERROR_UNAVAILABLE, "cannot start a thread");
+        error_set(&webhook->error, ERROR_UNAVAILABLE, "cannot start a thread");
     finish(webhook);
 }

@@ -36,7 +36,7 @@ struct blob_proofs *blob_proofs_new(const char *data_dir, struct image_store *st
 void blob_proofs_free(struct blob_proofs *proofs)
 {
     if (proofs != NULL)
-        (void)pthread_mutex_destroy(&proofs->lock);
+        pthread_mutex_destroy(&proofs->lock);
     mem_free(proofs);
 }
 

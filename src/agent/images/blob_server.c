@@ -15,6 +15,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "blob_proofs.h"
 #include "image/tree.h"
 #include "images_internal.h"
@@ -145,7 +146,7 @@ static void on_ended(void *context)
     struct fetch *fetch = context;
     fetch->ended = true;
     fetch->blobs->running_count--;
-    (void)uv_timer_start(&fetch->blobs->cleanup, on_cleanup, KEEP_MS, 0);
+    uv_timer_start(&fetch->blobs->cleanup, on_cleanup, KEEP_MS, 0);
     release(fetch);
 }
 
@@ -230,7 +231,7 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     struct error ignored = ERROR_INIT;
     char path[FD_PATH_BYTES_MAX];
     (void)file_read(AT_FDCWD, fd_path(fd, path), 0, IMAGE_MANIFEST_BYTES_MAX, &text, &ignored);
-    (void)close(fd);
+    close(fd);
     json_auto_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
     bool found = false;
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
@@ -258,8 +259,8 @@ static int find_digest_in(struct agent *agent, const struct api_blob_request *re
         return -1;
     if (request->image != NULL && !lists_blob(agent, image->manifest_digest, request->digest))
         result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" has no such blob", name);
-    (void)snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s",
-                   request->image != NULL ? request->digest : image->manifest_digest);
+    snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s",
+             request->image != NULL ? request->digest : image->manifest_digest);
     image_free(image);
     return result;
 }
@@ -304,12 +305,12 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
                          "images are unavailable while the agent is starting or stopping");
     const bool is_source = asks_for_source(request);
     if (is_source)
-        (void)snprintf(origin, sizeof(origin), "%s", request->image);
+        TEXT_COPY(origin, request->image);
     else
         peers_origin(request->image, request->secrets, origin);
     enum image_blob_state state = open_served(agent, is_source, origin, request->digest, &fd);
     if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
-        (void)close(fd);
+        close(fd);
         return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node yet",
                          request->digest);
     }
@@ -349,7 +350,7 @@ static void on_timer(uv_timer_t *timer)
         reader = next;
     }
     if (TAILQ_EMPTY(&blobs->readers))
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 /* Decides, when no data is available, whether the blob is complete, still downloading or lost. */
@@ -373,7 +374,7 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
     reader->waits = true;
     *ret_state = API_LOG_WAIT;
     if (uv_is_active((uv_handle_t *)&blobs->timer) == 0)
-        (void)uv_timer_start(&blobs->timer, on_timer, WAIT_MS, WAIT_MS);
+        uv_timer_start(&blobs->timer, on_timer, WAIT_MS, WAIT_MS);
     return 0;
 }
 
@@ -381,8 +382,8 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
 static void advance(struct reader *reader, size_t size_bytes)
 {
     if (reader->offset_bytes >= reader->ahead_bytes) {
-        (void)posix_fadvise(reader->fd, (off_t)reader->offset_bytes, 2L * AHEAD_BYTES,
-                            POSIX_FADV_WILLNEED);
+        posix_fadvise(reader->fd, (off_t)reader->offset_bytes, 2L * AHEAD_BYTES,
+                      POSIX_FADV_WILLNEED);
         reader->ahead_bytes = reader->offset_bytes + AHEAD_BYTES;
     }
     reader->offset_bytes += size_bytes;
@@ -427,7 +428,7 @@ void blobs_close_one(void *context, void *blob)
     struct reader *reader = blob;
     TAILQ_REMOVE(&agent->images->blobs->readers, reader, entry);
     if (reader->fd >= 0)
-        (void)close(reader->fd);
+        close(reader->fd);
     if (reader->fetch != NULL) {
         /* Keep fetching even without readers, because a peer that disconnected will soon request
          * the rest. */
@@ -467,7 +468,7 @@ void blobs_close(struct agent *agent)
     TAILQ_FOREACH (fetch, &blobs->fetches, entry)
         atomic_store(&fetch->progress.cancelled, true);
     while (blobs->running_count > 0 || !TAILQ_EMPTY(&blobs->readers))
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     agent->images->blobs = NULL;
     uv_close((uv_handle_t *)&blobs->timer, on_closed);
     uv_close((uv_handle_t *)&blobs->cleanup, on_closed);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "image/repair.h"
 #include "image_scope.h"
 #include "images_internal.h"
@@ -40,7 +41,7 @@ static int fetch_loaded(struct agent *agent, const struct fetch_request *request
     const struct loaded_image *loaded = &request->loaded;
     const struct image_load_options options = {.name = loaded->name, .prefetch = request->prefetch};
     char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
-    (void)snprintf(reference, sizeof(reference), "%s@%s", loaded->name, loaded->digest);
+    TEXT_FORMAT(reference, "%s@%s", loaded->name, loaded->digest);
     from->loaded = loaded;
     return pull(agent, reference, &options, from, progress, error);
 }
@@ -101,9 +102,8 @@ static int fetch_from_registry(struct agent *agent, const struct fetch_request *
     };
     char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
     struct registry *registry = NULL;
-    (void)snprintf(reference, sizeof(reference), "%.*s%s%s",
-                   (int)strcspn(request->image, digest[0] != '\0' ? "@" : ""), request->image,
-                   digest[0] != '\0' ? "@" : "", digest);
+    TEXT_FORMAT(reference, "%.*s%s%s", (int)strcspn(request->image, digest[0] != '\0' ? "@" : ""),
+                request->image, digest[0] != '\0' ? "@" : "", digest);
     int result = registry_new(&options, request->image, &registry, error);
     if (result == 0) {
         from->registry = registry_source(registry);
@@ -112,7 +112,7 @@ static int fetch_from_registry(struct agent *agent, const struct fetch_request *
     }
     if (result < 0 && missing.size_bytes > 0) {
         const struct error rejected = *error;
-        (void)error_set(error, rejected.code, "%s%s", rejected.message, buf_text(&missing));
+        error_set(error, rejected.code, "%s%s", rejected.message, buf_text(&missing));
     }
     registry_free(registry);
     json_decref(options.logins);

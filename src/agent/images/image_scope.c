@@ -11,6 +11,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "image/tree.h"
@@ -103,8 +104,8 @@ struct scope_list {
 static struct scope_list list_of(const char *data_dir, const char *directory, const char *id)
 {
     struct scope_list list;
-    (void)snprintf(list.directory, sizeof(list.directory), "%s/%s", data_dir, directory);
-    (void)snprintf(list.path, sizeof(list.path), "%s/%s", list.directory, id);
+    TEXT_FORMAT(list.directory, "%s/%s", data_dir, directory);
+    TEXT_FORMAT(list.path, "%s/%s", list.directory, id);
     return list;
 }
 
@@ -162,7 +163,7 @@ static void drop_stale(const struct scope_list *list, struct image_store *store)
             !image_store_has(store, &reference, &known))
             (void)unlinkat(dirfd(directory), entry->d_name, 0);
     }
-    (void)closedir(directory);
+    closedir(directory);
 }
 
 /* ---- Grants and origins */

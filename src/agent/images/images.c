@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "blob_proofs.h"
 #include "blob_server.h"
 #include "images_internal.h"
@@ -20,7 +21,7 @@ void images_init(struct agent *agent)
 int images_open_store(struct agent *agent, struct error *error)
 {
     char path[4096];
-    (void)snprintf(path, sizeof(path), "%s/images", agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/images", agent->options->data_dir);
     if (image_store_open(path, &agent->image_store, error) < 0)
         return -1;
     agent->images->proofs = blob_proofs_new(agent->options->data_dir, agent->image_store);

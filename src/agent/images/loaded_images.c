@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "images_internal.h"
@@ -42,10 +43,9 @@ static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MA
      * namespace's objects together. */
     if (image_namespace_of(name, namespace_name)) {
         digest_of(name, strlen(name), digest);
-        (void)snprintf(parts.name, sizeof(parts.name), "%s.%.32s", namespace_name,
-                       digest_hex(digest));
+        TEXT_FORMAT(parts.name, "%s.%.32s", namespace_name, digest_hex(digest));
     }
-    (void)model_key_format(&parts, key);
+    model_key_format(&parts, key);
 }
 
 bool loaded_parse(const struct store_object *object, struct loaded_image *ret_image)
@@ -67,8 +67,7 @@ bool loaded_parse(const struct store_object *object, struct loaded_image *ret_im
         };
         memcpy(ret_image->name, name, strlen(name) + 1);
         memcpy(ret_image->digest, digest, strlen(digest) + 1);
-        (void)snprintf(ret_image->architecture, sizeof(ret_image->architecture), "%s",
-                       stored->architecture);
+        TEXT_COPY(ret_image->architecture, stored->architecture);
     }
     return valid;
 }
@@ -83,7 +82,7 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     struct image_reference tagged = *reference;
     tagged.digest[0] = '\0';
     if (tagged.tag[0] == '\0')
-        (void)snprintf(tagged.tag, sizeof(tagged.tag), "latest");
+        TEXT_FORMAT(tagged.tag, "latest");
     format_key(image_reference_format(&tagged, name), key);
     const struct store_object *object = core_get(agent->core, key);
     return object != NULL && loaded_parse(object, ret_image) &&
@@ -96,7 +95,7 @@ void loaded_each_in(struct agent *agent, const char *namespace_name,
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX] = KEY_PREFIX;
     if (namespace_name != NULL)
-        (void)snprintf(prefix, sizeof(prefix), KEY_PREFIX "%s.", namespace_name);
+        TEXT_FORMAT(prefix, KEY_PREFIX "%s.", namespace_name);
     struct loaded_image image;
     CORE_OBJECTS_FOREACH (object, agent->core, prefix)
         if (strchr(object->key + strlen(KEY_PREFIX), '.') != NULL && loaded_parse(object, &image) &&
@@ -177,7 +176,7 @@ static void wait_for_copies(void *context)
     for (size_t i = 0; i < announcement->digests.count; i++)
         while (!atomic_load(closing) && !is_copied(announcement, announcement->digests.items[i]) &&
                checks_left-- > 0)
-            (void)nanosleep(&pause, NULL);
+            nanosleep(&pause, NULL);
 }
 
 static void release(struct announcement *announcement)
@@ -193,9 +192,8 @@ static void release(struct announcement *announcement)
 static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct announcement *announcement = user;
-    (void)object;
     if (code != ERROR_NONE) {
-        (void)error_set(&announcement->error, code, "cannot announce a loaded image: %s", message);
+        error_set(&announcement->error, code, "cannot announce a loaded image: %s", message);
         agent_warn("%s", announcement->error.message);
     }
     release(announcement);
@@ -209,11 +207,11 @@ static json_t *metadata_of(struct agent *agent, const char *name, const char *ke
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
     json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1), *owner = NULL;
     if (strncmp(name, MODEL_FILES_IMAGE, begin) == 0)
-        (void)json_object_set_new(metadata, "namespace",
-                                  json_stringn(name + begin, strcspn(name + begin, ":")));
+        json_object_set_new(metadata, "namespace",
+                            json_stringn(name + begin, strcspn(name + begin, ":")));
     if (image_namespace_of(name, namespace_name) &&
         loaded_namespace_exists(agent, namespace_name, &owner) && owner != NULL)
-        (void)json_object_set_new(metadata, "ownerReferences", json_pack("[o]", owner));
+        json_object_set_new(metadata, "ownerReferences", json_pack("[o]", owner));
     return metadata;
 }
 
@@ -223,13 +221,13 @@ static void write_object(struct announcement *announcement, const struct loaded_
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     char node[17];
     format_key(image->name, key);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, agent->identity.id);
+    TEXT_FORMAT(node, "%016" PRIx64, agent->identity.id);
     json_auto_t *json = json_pack(
         "{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "apiVersion", "shoal.dev/v1", "kind", "LoadedImage",
         "metadata", metadata_of(agent, image->name, key), "image", image->name, "manifest",
         image->digest, "node", node, "architecture", ARCHITECTURE);
     if (image->size_bytes > 0)
-        (void)json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
+        json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
     MEM_AUTO char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct core_request request = {
@@ -272,7 +270,7 @@ void loaded_announce(struct agent *agent, struct image_strings *references, load
             reference.digest[0] != '\0' || !image_store_has(agent->image_store, &reference, &known))
             continue; /* An image without a name needs no LoadedImage object. */
         struct loaded_image image = {.size_bytes = known.is_namespaced ? known.disk_bytes : 0};
-        (void)image_reference_format(&reference, image.name);
+        image_reference_format(&reference, image.name);
         memcpy(image.digest, known.manifest_digest, sizeof(image.digest));
         announce(announcement, &image);
     }
@@ -310,7 +308,7 @@ void loaded_adopt(struct agent *agent, const char *name)
         return;
     json_auto_t *json =
         json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
-    (void)json_object_set_new(json, "metadata", metadata_of(agent, name, key));
+    json_object_set_new(json, "metadata", metadata_of(agent, name, key));
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     KUBE_LOCAL_TREE(partial_object, adopted, json);
     if (text != NULL && adopted->metadata->owner_references.count > 0)

@@ -97,7 +97,6 @@ static bool is_used(struct search *search, const char *namespace_name)
 
 static void on_deleted(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
         agent_warn("cannot delete an unused image: %s", message);
 }
@@ -135,7 +134,7 @@ static bool is_lost(struct agent *agent, const char *name)
 
 static void on_recovered(void *user, const struct error *error)
 {
-    (void)user, (void)error; /* The next pass tries again. */
+    /* The next pass tries again. */
 }
 
 static bool is_old(const struct loaded_image *image)
@@ -232,7 +231,7 @@ static bool fits_in_cache(json_t *usage, const char *namespace_name,
     json_int_t count = json_integer_value(json_array_get(before, 0)) + 1;
     json_int_t size_bytes =
         json_integer_value(json_array_get(before, 1)) + (json_int_t)image->size_bytes;
-    (void)json_object_set_new(usage, namespace_name, json_pack("[I, I]", count, size_bytes));
+    json_object_set_new(usage, namespace_name, json_pack("[I, I]", count, size_bytes));
     return count <= CACHE_COUNT_MAX && (uint64_t)size_bytes <= CACHE_BYTES_MAX;
 }
 
@@ -252,7 +251,7 @@ static uint64_t note_unclaimed(const struct agent *agent, const char *name, json
     const json_t *known = json_object_get(agent->images->gc_unclaimed, name);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t since_boot_ms = known != NULL ? (boot_ms_t)json_integer_value(known) : now_boot_ms;
-    (void)json_object_set_new(unclaimed, name, json_integer((json_int_t)since_boot_ms));
+    json_object_set_new(unclaimed, name, json_integer((json_int_t)since_boot_ms));
     return now_boot_ms - since_boot_ms;
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/sharing.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
@@ -28,8 +29,7 @@ static int tag_of(const char *namespace_name, const struct image_reference *give
     char name[IMAGE_NAME_BYTES_MAX], text[2 * IMAGE_REFERENCE_BYTES_MAX];
     memcpy(name, given->name, sizeof(name));
     replace_in_host(name, ':', '_');
-    (void)snprintf(text, sizeof(text), IMAGE_NAMESPACE_PREFIX "%s/%s:%s", namespace_name, name,
-                   given->tag);
+    TEXT_FORMAT(text, IMAGE_NAMESPACE_PREFIX "%s/%s:%s", namespace_name, name, given->tag);
     if (image_reference_parse(text, ret_tag, error) < 0)
         return error_set(error, ERROR_INVALID,
                          "\"%s\" cannot name an image of a namespace; use a shorter name, with a "
@@ -57,8 +57,7 @@ static bool find_local_tag(struct agent *agent, const char *namespace_name,
         return true;
     if (!string_has_prefix(given->name, MODEL_LOCAL_IMAGE_PREFIX))
         return false;
-    (void)snprintf(text, sizeof(text), "%s:%s", given->name + strlen(MODEL_LOCAL_IMAGE_PREFIX),
-                   given->tag);
+    TEXT_FORMAT(text, "%s:%s", given->name + strlen(MODEL_LOCAL_IMAGE_PREFIX), given->tag);
     if (image_reference_parse(text, &inner, &ERROR_INIT) == 0 &&
         find_tag(agent, namespace_name, &inner, &tag, ret_image))
         return true;
@@ -202,7 +201,7 @@ static int add_objects(struct agent *agent, const char *namespace_name, const ch
     (void)image_namespace_name(namespace_name, image.digest, image.name);
     if (!is_listed)
         images[(*count)++] = image;
-    (void)image_reference_format(&tag, image.name);
+    image_reference_format(&tag, image.name);
     image.is_tag = true;
     images[(*count)++] = image;
     return 0;
@@ -297,7 +296,7 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
         return;
     }
     if (error.code == ERROR_NONE)
-        (void)error_set(&error, ERROR_NOT_FOUND, "namespace %s has no image named \"%s\"",
-                        namespace_name, name);
+        error_set(&error, ERROR_NOT_FOUND, "namespace %s has no image named \"%s\"", namespace_name,
+                  name);
     reply(user, error.code, error.message, (struct bytes){.data = NULL});
 }

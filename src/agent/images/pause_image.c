@@ -7,6 +7,7 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
+#include "base/text.h"
 #include "image/archive.h"
 #include "image/store.h"
 #include "model/pod/build_pod.h"
@@ -45,8 +46,7 @@ int pause_image_create(struct agent *agent, struct error *error)
     struct image_archive archive = {.writer = NULL};
     struct image_load_result loaded = {.references = {.items = NULL}};
     /* The store empties this directory when it is opened. */
-    (void)snprintf(directory, sizeof(directory), "%s/images/tmp/pause-XXXXXX",
-                   agent->options->data_dir);
+    TEXT_FORMAT(directory, "%s/images/tmp/pause-XXXXXX", agent->options->data_dir);
     if (mkdtemp(directory) == NULL)
         return error_set_errno(error, errno, "%s", directory);
     int dir_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

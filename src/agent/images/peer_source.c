@@ -350,7 +350,6 @@ static bool distrust(void *context, const char *digest)
     struct peers *peers = context;
     uint64_t node = atomic_load(&peers->options.progress->node);
     int used = STRIPES_USED;
-    (void)digest;
     if (atomic_compare_exchange_strong(&peers->stripes, &used, STRIPES_DISTRUSTED))
         return true;
     if (node != 0)
@@ -421,9 +420,8 @@ void peers_origin(const char *image, const char *secrets,
     const char *list = secrets != NULL ? secrets : "";
     ret_origin[0] = '\0';
     if (image != NULL && image_reference_parse(image, &reference, &ERROR_INIT) == 0)
-        (void)snprintf(ret_origin, IMAGE_REFERENCE_BYTES_MAX, "%.*s/%.*s",
-                       (int)strcspn(reference.name, "/"), reference.name, (int)strcspn(list, "/"),
-                       list);
+        snprintf(ret_origin, IMAGE_REFERENCE_BYTES_MAX, "%.*s/%.*s",
+                 (int)strcspn(reference.name, "/"), reference.name, (int)strcspn(list, "/"), list);
 }
 
 struct peers *peers_new(const struct peers_options *options)
@@ -449,7 +447,7 @@ struct peers *peers_new(const struct peers_options *options)
 
 void peers_free(struct peers *peers)
 {
-    (void)pthread_mutex_destroy(&peers->lock);
+    pthread_mutex_destroy(&peers->lock);
     image_strings_fini(&peers->relayed);
     mem_free(peers);
 }

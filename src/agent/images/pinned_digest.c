@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "image/store.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -68,8 +69,8 @@ static void search_history(const struct agent *agent, const struct search *searc
     struct model_key workload, revision;
     struct model_owner owners[MODEL_OWNERS_MAX];
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(text, sizeof(text), "%.*s", (int)own->workload_key.size_bytes,
-                   (const char *)own->workload_key.data);
+    TEXT_FORMAT(text, "%.*s", (int)own->workload_key.size_bytes,
+                (const char *)own->workload_key.data);
     if (!model_key_parse(text, &workload) ||
         !model_revision_key(&workload, own->template_hash, &revision))
         return;

@@ -304,8 +304,8 @@ static void on_timer(uv_timer_t *timer)
         atomic_store(&job->progress.cancelled, true);
     if (scan(prefetch) || (is_low && job->kind == JOB_NONE))
         review(prefetch);
-    (void)uv_timer_start(timer, on_timer,
-                         prefetch->is_scanning || job->kind != JOB_NONE ? BUSY_MS : IDLE_MS, 0);
+    uv_timer_start(timer, on_timer,
+                   prefetch->is_scanning || job->kind != JOB_NONE ? BUSY_MS : IDLE_MS, 0);
 }
 
 /* ---- The interface */
@@ -332,7 +332,7 @@ void prefetch_open(struct agent *agent)
     struct prefetch *prefetch = agent->images->prefetch = MEM_NEW(struct prefetch);
     prefetch->agent = agent;
     agent_timer_init(agent, &prefetch->timer);
-    (void)uv_timer_start(&prefetch->timer, on_timer, IDLE_MS, 0);
+    uv_timer_start(&prefetch->timer, on_timer, IDLE_MS, 0);
 }
 
 void prefetch_close(struct agent *agent)
@@ -340,9 +340,9 @@ void prefetch_close(struct agent *agent)
     struct prefetch *prefetch = agent->images->prefetch;
     if (prefetch == NULL)
         return;
-    (void)uv_timer_stop(&prefetch->timer);
+    uv_timer_stop(&prefetch->timer);
     atomic_store(&prefetch->job.progress.cancelled, true);
     while (prefetch->job.kind != JOB_NONE)
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     prefetch_list_fini(&prefetch->list);
 }

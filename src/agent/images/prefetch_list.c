@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image_scope.h"
 #include "namespace_images.h"
 #include "pinned_digest.h"
@@ -151,8 +152,8 @@ static void add_pod(void *context, const struct wire_assignment *pod, struct byt
     struct error ignored = ERROR_INIT;
     if (model_pod_decode(body, spec, &ignored) < 0)
         return;
-    (void)snprintf(scan->workload_key, sizeof(scan->workload_key), "%.*s",
-                   (int)pod->workload_key.size_bytes, (const char *)pod->workload_key.data);
+    TEXT_FORMAT(scan->workload_key, "%.*s", (int)pod->workload_key.size_bytes,
+                (const char *)pod->workload_key.data);
     scan->rank = rank;
     add_containers(scan, pod);
     for (size_t i = 0; i < spec->volumes_count; i++)

@@ -86,7 +86,6 @@ static void add_body(struct image_strings *wanted, struct bytes body)
 static bool add_version(void *context, const struct store_object *object, bool lost)
 {
     struct prune *prune = context;
-    (void)lost;
     add_body(&prune->wanted, object->body);
     return true;
 }
@@ -128,8 +127,8 @@ static void finish(void *context)
 static void start(struct prune *prune)
 {
     if (prune->agent->closing || !jobs_start(prune->agent->jobs, run, finish, prune)) {
-        (void)error_set(&prune->error, ERROR_UNAVAILABLE,
-                        "cannot remove images: the agent is stopping or cannot start a thread");
+        error_set(&prune->error, ERROR_UNAVAILABLE,
+                  "cannot remove images: the agent is stopping or cannot start a thread");
         finish(prune);
     }
 }
@@ -163,12 +162,11 @@ static void on_name_deleted(void *user, enum error_code code, const char *messag
                             struct bytes object)
 {
     struct prune *prune = user;
-    (void)object;
     if (code == ERROR_NONE || code == ERROR_NOT_FOUND) {
         start(prune);
         return;
     }
-    (void)error_set(&prune->error, code, "%s", message);
+    error_set(&prune->error, code, "%s", message);
     finish(prune);
 }
 
@@ -223,7 +221,6 @@ static void on_copies_removed(void *user, const char *names, uint64_t freed_byte
                               const struct error *error)
 {
     struct agent *agent = user;
-    (void)names, (void)freed_bytes;
     agent->images->is_pruning_copies = false;
     if (error != NULL)
         agent_warn("cannot remove unused images: %s", error->message);
@@ -248,7 +245,6 @@ static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
                       const struct error *error)
 {
     size_t count = 0;
-    (void)user;
     for (; *names != '\0'; names++)
         count += *names == '\n';
     if (error != NULL)

@@ -23,7 +23,6 @@ struct waiting {
 void pull_client_leave(void *context, void *handle)
 {
     struct waiting *waiting = handle;
-    (void)context;
     pulls_release(waiting->pull);
     uv_close((uv_handle_t *)&waiting->timer, loop_free_data);
 }
@@ -68,7 +67,7 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     waiting->on_progress = on_progress;
     waiting->user = user;
     loop_timer_init(agent, &waiting->timer, waiting);
-    (void)uv_timer_start(&waiting->timer, on_check, CHECK_MS, CHECK_MS);
+    uv_timer_start(&waiting->timer, on_check, CHECK_MS, CHECK_MS);
     *ret_handle = waiting;
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/base64.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/kind.h"
 #include "podspec/objects.h"
@@ -28,8 +29,8 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
         append(pod->namespace_name, secret->name, secrets);
     if (pod->fields.image_pull_secrets.count > 0)
         return;
-    (void)snprintf(key, sizeof(key), "serviceaccounts/%s/%s", pod->namespace_name,
-                   pod->fields.service_account_name);
+    TEXT_FORMAT(key, "serviceaccounts/%s/%s", pod->namespace_name,
+                pod->fields.service_account_name);
     json_auto_t *account = configs_object(agent, key, &ignored);
     KUBE_LOCAL_TREE(service_account, typed, account);
     for (size_t i = 0; i < typed->image_pull_secrets.count && i < POD_PULL_SECRETS_MAX; i++)
@@ -61,7 +62,7 @@ static void read_one(struct agent *agent, const char *name, json_t *logins, stru
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
-    (void)snprintf(key, sizeof(key), "secrets/%s", name);
+    TEXT_FORMAT(key, "secrets/%s", name);
     json_auto_t *secret = configs_object(agent, key, &error);
     json_t *config = load_key(secret, ".dockerconfigjson");
     json_t *hosts = config == NULL ? load_key(secret, ".dockercfg") : NULL;
@@ -75,7 +76,7 @@ static void read_one(struct agent *agent, const char *name, json_t *logins, stru
             "; imagePullSecrets: secret \"%s\" has no valid .dockerconfigjson of at most %zu KiB",
             name, CONFIG_BYTES_MAX >> 10);
     else
-        (void)json_array_append_new(logins, config);
+        json_array_append_new(logins, config);
 }
 
 struct query {
@@ -96,7 +97,7 @@ json_t *pull_secrets_read(struct agent *agent, const char *secrets, struct buf *
     /* Read one Secret per event loop iteration, because each may be a megabyte. */
     for (size_t i = 0; i < POD_PULL_SECRETS_MAX && secrets[0] != '\0'; i++) {
         size_t size_bytes = strcspn(secrets, ",");
-        (void)snprintf(query.name, sizeof(query.name), "%.*s", (int)size_bytes, secrets);
+        TEXT_FORMAT(query.name, "%.*s", (int)size_bytes, secrets);
         jobs_call(agent->jobs, read_on_loop, &query);
         secrets += size_bytes + (secrets[size_bytes] == ',');
     }

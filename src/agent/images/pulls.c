@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "fetch.h"
 #include "image/namespace.h"
@@ -187,7 +188,7 @@ static void forget(struct pull *pull)
     if (left_something && !pulls->agent->closing)
         clean(pulls);
     if (TAILQ_EMPTY(&pulls->list))
-        (void)uv_timer_stop(&pulls->tick);
+        uv_timer_stop(&pulls->tick);
 }
 
 static void on_tick(uv_timer_t *timer);
@@ -216,7 +217,7 @@ static struct pull *pull_new(struct pulls *pulls, const struct fetch_request *re
     name_subject(pull);
     TAILQ_INSERT_TAIL(&pulls->list, pull, entry);
     if (uv_is_active((uv_handle_t *)&pulls->tick) == 0)
-        (void)uv_timer_start(&pulls->tick, on_tick, TICK_MS, TICK_MS);
+        uv_timer_start(&pulls->tick, on_tick, TICK_MS, TICK_MS);
     return pull;
 }
 
@@ -294,7 +295,7 @@ bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_r
     struct pull *pull = pull_of_pod(agent, pod, request);
     const bool is_missing = !is_stored(agent, request->image);
     if (pull->state == PULL_DONE && is_missing) {
-        (void)error_set(&pull->error, ERROR_NOT_FOUND, "it was removed before the pod started");
+        error_set(&pull->error, ERROR_NOT_FOUND, "it was removed before the pod started");
         fail(pull);
     } else if (pull->state != PULL_RUNNING && pull->source != NULL && !is_missing) {
         pull->state = PULL_DONE; /* A source is never checked for changes. */
@@ -422,7 +423,7 @@ static void on_review(uv_timer_t *timer)
 
 void pulls_reconcile_soon(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->images->pulls->review, on_review, 0, 0);
+    uv_timer_start(&agent->images->pulls->review, on_review, 0, 0);
 }
 
 /* ---- Progress messages */
@@ -439,10 +440,10 @@ static void name_sender(const struct pull *pull, char text[static 80])
     uint64_t node = atomic_load(&pull->peer_progress.node);
     text[0] = '\0';
     if (atomic_load(&pull->peer_progress.is_limited))
-        (void)snprintf(text, 80, ", waiting for the server's rate limit");
+        snprintf(text, 80, ", waiting for the server's rate limit");
     else if (node != 0 && core_member(pull->pulls->agent->core, node, &member))
-        (void)snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
-                       (const char *)member.record->name.data);
+        snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
+                 (const char *)member.record->name.data);
 }
 
 static const char *reason_of(const struct pull *pull)
@@ -462,20 +463,17 @@ static void describe(const struct pull *pull, struct pulls_wait *wait)
     uint64_t total_bytes = atomic_load(&pull->progress.total_bytes);
     uint64_t done_bytes = atomic_load(&pull->progress.done_bytes);
     const char *subject = buf_text(&pull->subject);
-    (void)snprintf(wait->reason, sizeof(wait->reason), "%s", reason_of(pull));
+    TEXT_COPY(wait->reason, reason_of(pull));
     if (pull->state == PULL_FAILED)
-        (void)snprintf(wait->message, sizeof(wait->message), "%s: %s", subject,
-                       pull->error.message);
+        TEXT_FORMAT(wait->message, "%s: %s", subject, pull->error.message);
     else if (pull->state == PULL_QUEUED)
-        (void)snprintf(wait->message, sizeof(wait->message),
-                       "%s: waiting for other pulls to finish", subject);
+        TEXT_FORMAT(wait->message, "%s: waiting for other pulls to finish", subject);
     else if (total_bytes == 0)
-        (void)snprintf(wait->message, sizeof(wait->message), "%s: resolving%s", subject,
-                       pull->source != NULL ? sender : "");
+        TEXT_FORMAT(wait->message, "%s: resolving%s", subject, pull->source != NULL ? sender : "");
     else
-        (void)snprintf(wait->message, sizeof(wait->message), "%s: %llu of %llu MB%s", subject,
-                       (unsigned long long)megabytes(min_u64(done_bytes, total_bytes)),
-                       (unsigned long long)megabytes(total_bytes), sender);
+        TEXT_FORMAT(wait->message, "%s: %llu of %llu MB%s", subject,
+                    (unsigned long long)megabytes(min_u64(done_bytes, total_bytes)),
+                    (unsigned long long)megabytes(total_bytes), sender);
 }
 
 void pulls_get_state(const struct pull *pull, struct api_pull *ret_state)
@@ -577,7 +575,7 @@ void pulls_close(struct agent *agent)
     TAILQ_FOREACH (pull, &pulls->list, entry)
         ASSERT(pull->pods_count == 0 && atomic_load(&pull->progress.cancelled));
     while (!LIST_EMPTY(&pulls->running) || pulls->cleaning)
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     ASSERT(TAILQ_EMPTY(&pulls->list));
     agent->images->pulls = NULL;
     uv_close((uv_handle_t *)&pulls->tick, on_closed);

@@ -82,7 +82,7 @@ static void scrub_images(void *context)
         if (repair_image(scrub, image, &known, &error) == 0)
             scrub->repaired_count++;
         else
-            (void)error_set(&scrub->error, error.code, "image %s: %s", image->id, error.message);
+            error_set(&scrub->error, error.code, "image %s: %s", image->id, error.message);
     }
     image_strings_fini(&checked);
     image_list_fini(&list);

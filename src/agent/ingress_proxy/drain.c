@@ -69,7 +69,7 @@ bool ingress_drain_await(void *context, void (*done)(void *user), void *user)
     loop_timer_init(agent, &last->timer, agent);
     agent->ingress_drain = last;
     floating_set_draining(agent, true);
-    (void)uv_timer_start(&last->timer, on_check, CHECK_MS, CHECK_MS);
+    uv_timer_start(&last->timer, on_check, CHECK_MS, CHECK_MS);
     return true;
 }
 

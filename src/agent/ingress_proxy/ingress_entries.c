@@ -266,14 +266,13 @@ void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *
 
 static void note_on_demand(void *context, const char *key, const char *target_key)
 {
-    (void)target_key;
     static const char *const prefixes[MODEL_KINDS_COUNT] = {
         [MODEL_KIND_INGRESS] = "r", [MODEL_KIND_SERVICE] = "b"};
     const char *prefix = prefixes[model_key_kind(key)->kind];
     buf_auto_t name = BUF_INIT;
     if (prefix != NULL) {
         buf_printf(&name, "%s%s", prefix, strchr(key, '/'));
-        (void)json_object_set_new(context, buf_text(&name), json_true());
+        json_object_set_new(context, buf_text(&name), json_true());
     }
 }
 
@@ -281,10 +280,9 @@ static void note_waiting_service(void *context, const struct service *service,
                                  const uint8_t *counted_uid, const char *target_key)
 {
     buf_auto_t name = BUF_INIT;
-    (void)target_key;
     buf_printf(&name, "b/%s/%s", service->namespace_name, service->name);
     if (counted_uid == NULL)
-        (void)json_object_set_new(context, buf_text(&name), json_true());
+        json_object_set_new(context, buf_text(&name), json_true());
 }
 
 void table_entries_on_demand(struct core *core, const char *namespace_name, struct buf *frames)
@@ -301,6 +299,5 @@ void table_entries_on_demand(struct core *core, const char *namespace_name, stru
 int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
                                     struct error *error)
 {
-    (void)context;
     return tls_certificate_check(chain, key, agent_now().wall_ms / 1000, error);
 }

@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dns_entries.h"
 #include "drain.h"
 #include "effect/canary_errors.h"
@@ -101,8 +102,8 @@ static void on_update_timer(uv_timer_t *timer);
 static void schedule(struct ingress_proxy *ingress_proxy, uint64_t delay_ms)
 {
     if (ingress_proxy->served && !ingress_proxy->agent->closing)
-        (void)uv_timer_start(&ingress_proxy->update_timer, on_update_timer,
-                             delay_ms > 0 ? delay_ms : 1, 0);
+        uv_timer_start(&ingress_proxy->update_timer, on_update_timer, delay_ms > 0 ? delay_ms : 1,
+                       0);
 }
 
 /* ---- The connection */
@@ -118,7 +119,7 @@ static void disconnect(struct ingress_proxy *ingress_proxy)
     if (ingress_proxy->pipe != NULL)
         uv_close((uv_handle_t *)ingress_proxy->pipe, loop_free_handle);
     ingress_proxy->pipe = NULL;
-    (void)uv_timer_stop(&ingress_proxy->resolver_check);
+    uv_timer_stop(&ingress_proxy->resolver_check);
     ingress_proxy->resending = false;
 }
 
@@ -150,8 +151,6 @@ static void send_frames(struct ingress_proxy *ingress_proxy, struct buf *frames)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     static char bytes[READ_BYTES];
-    (void)handle;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(bytes, sizeof(bytes));
 }
 
@@ -162,8 +161,7 @@ static bool check_canary(void *user, const char *ingress, uint64_t requests_coun
     struct agent *agent = user;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[2 * MODEL_KEY_TEXT_BYTES_MAX];
     const struct canary_errors errors = {key, requests_count, failed_count};
-    (void)snprintf(key, sizeof(key), "%s%s", model_key_prefix(&model_kind_ingress, NULL, prefix),
-                   ingress);
+    TEXT_FORMAT(key, "%s%s", model_key_prefix(&model_kind_ingress, NULL, prefix), ingress);
     agent_step(agent, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
     const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
     return model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_CANARY_STOPPED)[0] != '\0';
@@ -198,8 +196,8 @@ static void on_urgent_timer(uv_timer_t *timer)
 static void schedule_urgent(struct ingress_proxy *ingress_proxy)
 {
     const uint64_t at_us = now_us(), after_us = ingress_proxy->urgent_after_us;
-    (void)uv_timer_start(&ingress_proxy->urgent_timer, on_urgent_timer,
-                         after_us > at_us ? (after_us - at_us) / 1000 : 0, 0);
+    uv_timer_start(&ingress_proxy->urgent_timer, on_urgent_timer,
+                   after_us > at_us ? (after_us - at_us) / 1000 : 0, 0);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
@@ -265,8 +263,7 @@ static bool connect_ingress_proxy(struct ingress_proxy *ingress_proxy)
     ingress_put_frame(&frames, INGRESS_BEGIN, (struct bytes){0}, (struct bytes){0});
     put_settings(ingress_proxy->agent->options, &frames);
     put_resolver(ingress_proxy, true, &frames);
-    (void)uv_timer_start(&ingress_proxy->resolver_check, on_resolver_check, RESOLVER_MS,
-                         RESOLVER_MS);
+    uv_timer_start(&ingress_proxy->resolver_check, on_resolver_check, RESOLVER_MS, RESOLVER_MS);
     table_cache_rewind(ingress_proxy->mirror);
     ingress_proxy->resending = true;
     send_frames(ingress_proxy, &frames);
@@ -279,8 +276,7 @@ static bool mark_service(void *context, const struct service *service)
 {
     struct ingress_proxy *ingress_proxy = context;
     char name[sizeof(SERVICE_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
-    (void)snprintf(name, sizeof(name), SERVICE_PREFIX "%s/%s", service->namespace_name,
-                   service->name);
+    TEXT_FORMAT(name, SERVICE_PREFIX "%s/%s", service->namespace_name, service->name);
     table_cache_mark(ingress_proxy->mirror, name);
     return true;
 }
@@ -425,7 +421,7 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
         return;
     }
     ASSERT(slash != NULL);
-    (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
+    TEXT_FORMAT(namespace_name, "%.*s", (int)(slash - name), name);
     if (string_has_prefix(object, ON_DEMAND_PREFIX)) {
         table_entries_on_demand(ingress_proxy->agent->core, namespace_name, frames);
         return;
@@ -557,7 +553,7 @@ static void note_proxy_ports(const struct ingress_proxy *ingress_proxy, const ch
 {
     for (size_t i = 0; i < 2 && ingress_proxy->agent->podnet != NULL; i++) {
         char text[24];
-        (void)snprintf(text, sizeof(text), "TCP port %u:", ingress_proxy->ports[i]);
+        TEXT_FORMAT(text, "TCP port %u:", ingress_proxy->ports[i]);
         podnet_note_proxy(ingress_proxy->agent->podnet, i,
                           ingress_proxy->ports[i] == 0    ? PODNET_PROXY_CLOSED
                           : strstr(problem, text) != NULL ? PODNET_PROXY_FAILED
@@ -578,8 +574,7 @@ void ingress_proxy_serving(struct agent *agent, const char *problem)
                       "node, or was in the last 15 minutes");
     else
         agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
-    (void)snprintf(ingress_proxy->problem, sizeof(ingress_proxy->problem), "%s",
-                   problem != NULL ? problem : "");
+    TEXT_COPY(ingress_proxy->problem, problem != NULL ? problem : "");
     note_proxy_ports(ingress_proxy, ingress_proxy->problem);
     ingress_proxy->served = true;
     services_try_again(agent); /* A Service may be waiting for an Ingress port. */
@@ -604,7 +599,7 @@ static void mark_client(struct ingress_proxy *ingress_proxy, uint32_t ip)
     char name[sizeof(CLIENT_PREFIX) + 8];
     if (ip == 0)
         return;
-    (void)snprintf(name, sizeof(name), CLIENT_PREFIX "%x", ip);
+    TEXT_FORMAT(name, CLIENT_PREFIX "%x", ip);
     table_cache_mark(ingress_proxy->mirror, name);
     schedule(ingress_proxy, 0);
 }
@@ -634,8 +629,7 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
     if (!ingress_proxy->ingresses_stale &&
         strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
         mark_ingresses(ingress_proxy, &model_kind_ingress, namespace_name);
-    (void)snprintf(ingress_proxy->marked_namespace, sizeof(ingress_proxy->marked_namespace), "%s",
-                   namespace_name);
+    TEXT_COPY(ingress_proxy->marked_namespace, namespace_name);
 }
 
 void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,

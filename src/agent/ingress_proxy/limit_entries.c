@@ -8,6 +8,7 @@
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/integer.h"
+#include "base/text.h"
 #include "dns/resolve.h"
 #include "ingress/feed.h"
 #include "model/kind.h"
@@ -41,8 +42,8 @@ void table_entries_of_limit(const struct core *core, const struct service *servi
         const struct model_service_port *port = &service->spec->ports[i];
         char number[8], auth[32], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
         const char *const names[] = {number, auth, port->name};
-        (void)snprintf(number, sizeof(number), "%u", port->port);
-        (void)snprintf(auth, sizeof(auth), "%s" INGRESS_PROXY_AUTH_SUFFIX, number);
+        TEXT_FORMAT(number, "%u", port->port);
+        TEXT_FORMAT(auth, "%s" INGRESS_PROXY_AUTH_SUFFIX, number);
         for (size_t j = 0; j < 3 && names[j][0] != '\0' && port->protocol == MODEL_PROTOCOL_TCP;
              j++) {
             (void)ingress_proxy_backend_key(service->namespace_name, service->name, names[j], key);

@@ -13,7 +13,7 @@ static void add_rate(struct request_rates *rates, enum model_kind kind, const ch
                      const struct wire_request_rate *measured)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(model_kind_info(kind), NULL, text);
+    model_key_prefix(model_kind_info(kind), NULL, text);
     size_t prefix_bytes = strlen(text);
     if (prefix_bytes + strlen(name) >= sizeof(text))
         return;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dns/resolve.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
@@ -60,8 +61,8 @@ static void send_ptr(uint32_t ip, const struct dns_name *name, struct buf *frame
     char text[40];
     struct dns_name reverse;
     buf_auto_t records = BUF_INIT;
-    (void)snprintf(text, sizeof(text), "%u.%u.%u.%u.in-addr.arpa", ip & 255, ip >> 8 & 255,
-                   ip >> 16 & 255, ip >> 24);
+    TEXT_FORMAT(text, "%u.%u.%u.%u.in-addr.arpa", ip & 255, ip >> 8 & 255, ip >> 16 & 255,
+                ip >> 24);
     ASSERT(dns_name_parse(text, &reverse));
     put_name(&records, DNS_TYPE_PTR, name);
     send_name(&reverse, &records, frames);
@@ -73,8 +74,7 @@ static bool name_of_pod(const struct service_endpoint *endpoint, const struct dn
 {
     char text[16];
     uint32_t ip = endpoint->ip;
-    (void)snprintf(text, sizeof(text), "%u-%u-%u-%u", ip >> 24, ip >> 16 & 255, ip >> 8 & 255,
-                   ip & 255);
+    TEXT_FORMAT(text, "%u-%u-%u-%u", ip >> 24, ip >> 16 & 255, ip >> 8 & 255, ip & 255);
     return name_below(endpoint->hostname[0] != '\0' ? endpoint->hostname : text, service, ret_name);
 }
 
@@ -158,7 +158,7 @@ static void send_port(const struct service *service, size_t index, const struct 
     char label[96];
     struct dns_name place, pod;
     buf_auto_t records = BUF_INIT;
-    (void)snprintf(label, sizeof(label), "_%s._%s", port->name, protocols[port->protocol]);
+    TEXT_FORMAT(label, "_%s._%s", port->name, protocols[port->protocol]);
     if (port->name[0] == '\0' || !name_below(label, name, &place))
         return;
     if (service->cluster_ip != 0)
@@ -223,7 +223,7 @@ const char *ingress_proxy_backend_key(const char *namespace_name, const char *se
                                       const char *port,
                                       char key[static INGRESS_PROXY_BACKEND_BYTES_MAX])
 {
-    (void)snprintf(key, INGRESS_PROXY_BACKEND_BYTES_MAX, "%s/%s:%s", namespace_name, service, port);
+    snprintf(key, INGRESS_PROXY_BACKEND_BYTES_MAX, "%s/%s:%s", namespace_name, service, port);
     return key;
 }
 
@@ -253,7 +253,7 @@ static void send_backend(const struct service *service, size_t index, struct buf
     char number[8], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
     const char *const names[] = {number, port->name};
     buf_auto_t pods = BUF_INIT;
-    (void)snprintf(number, sizeof(number), "%u", port->port);
+    TEXT_FORMAT(number, "%u", port->port);
     put_pods(service, index, &pods);
     for (size_t i = 0; i < 2 && pods.size_bytes > 0; i++) {
         if (names[i][0] == '\0')
@@ -268,8 +268,7 @@ void table_entries_of_service(const struct service *service, bool backends, stru
 {
     char text[DNS_NAME_TEXT_BYTES_MAX];
     struct dns_name name;
-    (void)snprintf(text, sizeof(text), "%s.%s.svc." CLUSTER_DOMAIN, service->name,
-                   service->namespace_name);
+    TEXT_FORMAT(text, "%s.%s.svc." CLUSTER_DOMAIN, service->name, service->namespace_name);
     if (service->spec == NULL || !dns_name_parse(text, &name))
         return;
     if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME)
@@ -295,7 +294,7 @@ void table_entries_of_auth_server(const struct service *service, struct buf *fra
         const struct model_service_port *port = &service->spec->ports[i];
         char name[32], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
         buf_auto_t pods = BUF_INIT;
-        (void)snprintf(name, sizeof(name), "%u" INGRESS_PROXY_AUTH_SUFFIX, port->port);
+        TEXT_FORMAT(name, "%u" INGRESS_PROXY_AUTH_SUFFIX, port->port);
         (void)ingress_proxy_backend_key(service->namespace_name, service->name, name, key);
         put_pods(service, i, &pods);
         if (port->protocol == MODEL_PROTOCOL_TCP && pods.size_bytes > 0)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "os/file.h"
 
 /* Maximum size of the file; larger than any key ring with its tombstones. */
@@ -21,8 +22,8 @@ int ring_file_write(const char *data_dir, const uint8_t cluster_id[static SEAL_C
                     struct bytes ring, struct error *error)
 {
     char path[PATH_BYTES_MAX], new_path[PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%.4000s/ring", data_dir);
-    (void)snprintf(new_path, sizeof(new_path), "%.4000s/ring.new", data_dir);
+    TEXT_FORMAT(path, "%.4000s/ring", data_dir);
+    TEXT_FORMAT(new_path, "%.4000s/ring.new", data_dir);
     (void)unlink(new_path); /* May be left over from an earlier attempt. */
     int fd = open(new_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int errnum = fd < 0 ? errno : write_whole(fd, cluster_id, SEAL_CLUSTER_ID_BYTES);
@@ -47,7 +48,7 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
     uint8_t data[FILE_BYTES_MAX];
     size_t size_bytes = 0;
     ssize_t got = 0;
-    (void)snprintf(path, sizeof(path), "%.4000s/ring", data_dir);
+    TEXT_FORMAT(path, "%.4000s/ring", data_dir);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 && errno == ENOENT)
         return error_set(error, ERROR_NOT_FOUND, "%s does not exist", path);

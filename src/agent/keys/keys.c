@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "keys/key_ring_file.h"
 #include "keys_internal.h"
 #include "seal/random.h"
@@ -81,7 +82,7 @@ static void write_key_file(const struct agent *agent)
 {
     char path[4096];
     struct error error = ERROR_INIT;
-    (void)snprintf(path, sizeof(path), "%s/key", agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/key", agent->options->data_dir);
     if (net_key_file_write(path, &agent->keys->cluster, &error) < 0)
         agent_warn("%s; until this is fixed, `shoal token` uses an older key", error.message);
 }
@@ -169,7 +170,7 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
     *ret_stored = true;
     result = take_ring(agent, (struct bytes){ring.data, ring.size_bytes}, error);
     if (result < 0)
-        (void)error_prefix(error, "cannot load the cluster keys in %s", agent->options->data_dir);
+        error_prefix(error, "cannot load the cluster keys in %s", agent->options->data_dir);
     else if (restored)
         result = put(agent, batch, error);
     else /* Store the cluster ID: backups need it, and a recreated state file does not have it. */
@@ -339,10 +340,9 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
     if (now_boot_ms < *next_boot_ms)
         return;
     *next_boot_ms = now_boot_ms + UNKNOWN_LOG_MS;
-    (void)address_format(from, address);
+    address_format(from, address);
     if (sender_id != 0)
-        (void)snprintf(who, sizeof(who), "a packet claiming to be from node %016" PRIx64,
-                       sender_id);
+        TEXT_FORMAT(who, "a packet claiming to be from node %016" PRIx64, sender_id);
     if (was_removed)
         agent_warn(
             "%s from %s uses key %u, which this cluster has removed: that node missed a key "

@@ -140,7 +140,6 @@ static void read_control(struct api_child *child)
 static void on_control(uv_poll_t *poll, int status, int events)
 {
     struct api_child *child = poll->data;
-    (void)events;
     read_control(child);
     if (status < 0)
         kill_child(child);
@@ -167,8 +166,8 @@ static void on_restart(uv_timer_t *timer)
 static void restart_later(struct api_child *child)
 {
     boot_ms_t due_boot_ms = child->started_boot_ms + RESTART_MS, now_boot_ms = agent_now().boot_ms;
-    (void)uv_timer_start(&child->restart, on_restart,
-                         due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 0, 0);
+    uv_timer_start(&child->restart, on_restart,
+                   due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 0, 0);
 }
 
 /* Reaps the exited or killed process and returns its wait status. */
@@ -186,8 +185,6 @@ static int reap(struct api_child *child)
 static void on_exited(uv_poll_t *poll, int poll_status, int events)
 {
     struct api_child *child = poll->data;
-    (void)poll_status;
-    (void)events;
     read_control(child);
     int status = reap(child);
     if (status != 0)
@@ -230,13 +227,13 @@ static int spawn(struct api_child *child, int control_fd)
     sigset_t none;
     sigemptyset(&none);
     ASSERT(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&attributes, &none);
     place_descriptors(child, control_fd, &actions);
     int errnum =
         posix_spawn(&child->pid, "/proc/self/exe", &actions, &attributes, argv, environment);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
     return errnum;
 }
 
@@ -273,8 +270,6 @@ static void stop(struct api_child *child)
 static void on_client(uv_poll_t *poll, int status, int events)
 {
     struct api_child *child = poll->data;
-    (void)status;
-    (void)events;
     watch_listeners(child, false);
     child->started_boot_ms = agent_now().boot_ms;
     int errnum = start(child);

@@ -279,9 +279,9 @@ static void open_listener(struct api_port *api_port, size_t index, const struct 
     struct address shown = index == 0 ? api_port->agent->advertise : *address;
     shown.port = address->port;
     if (fd < 0)
-        (void)error_set(error, ERROR_UNAVAILABLE,
-                        "cannot listen on %s: %s; free the port, or choose another with --api-port",
-                        address_format(&shown, text), strerror(-fd));
+        error_set(error, ERROR_UNAVAILABLE,
+                  "cannot listen on %s: %s; free the port, or choose another with --api-port",
+                  address_format(&shown, text), strerror(-fd));
     else if (index == 0)
         agent_log("serving the Kubernetes API at https://%s (shoal kubeconfig)",
                   address_format(&shown, text));
@@ -331,7 +331,7 @@ void api_port_open(struct agent *agent)
 void api_port_reconcile(struct agent *agent)
 {
     if (agent->listeners->api_port != NULL)
-        (void)uv_timer_start(&agent->listeners->api_port->timer, reconcile, 0, RECONCILE_MS);
+        uv_timer_start(&agent->listeners->api_port->timer, reconcile, 0, RECONCILE_MS);
 }
 
 void api_port_host_changed(struct agent *agent)

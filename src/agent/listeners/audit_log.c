@@ -15,6 +15,7 @@
 #include "audit_shares.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "listeners_internal.h"
 #include "os/file.h"
 #include "pool/pool.h"
@@ -74,7 +75,7 @@ static FILE *open_records(int directory_fd, const char *name, int flags)
     const int fd = openat(directory_fd, name, flags | O_NOFOLLOW | O_CLOEXEC, 0600);
     FILE *file = fd >= 0 ? fdopen(fd, flags == O_RDONLY ? "r" : "w") : NULL;
     if (fd >= 0 && file == NULL)
-        (void)close(fd);
+        close(fd);
     return file;
 }
 
@@ -130,8 +131,8 @@ static int rotate_audit_files(const struct audit_stream *stream, int directory_f
     for (unsigned number = stream->files_count; number > 0; number--) {
         char numbered[NAME_MAX], to[NAME_MAX];
         const char *from = number > 1 ? numbered : stream->name;
-        (void)snprintf(numbered, sizeof(numbered), "%s.%u", stream->name, number - 1);
-        (void)snprintf(to, sizeof(to), "%s.%u", stream->name, number);
+        TEXT_FORMAT(numbered, "%s.%u", stream->name, number - 1);
+        TEXT_FORMAT(to, "%s.%u", stream->name, number);
         const int result = number == stream->files_count
                                ? archive_records(directory_fd, from, to, archive_bytes)
                                : renameat(directory_fd, from, directory_fd, to);
@@ -170,8 +171,8 @@ static void write_audit_batch(void *context)
     struct audit_stream *stream = context;
     stream->result = ERROR_INIT;
     if (append_audit_batch(stream) < 0)
-        (void)error_set_errno(&stream->result, errno, "%s/%s", buf_text(&stream->log->directory),
-                              stream->name);
+        error_set_errno(&stream->result, errno, "%s/%s", buf_text(&stream->log->directory),
+                        stream->name);
     else
         buf_fini(&stream->batch);
 }

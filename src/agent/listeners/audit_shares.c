@@ -40,19 +40,18 @@ static void find_record_client(struct bytes line, char group[static CLIENT_NAME_
     static const char provider[] = "\"shoal:oidc\"";
     const struct bytes user = record_member(line, "\"user\":{", '}');
     struct bytes name = record_member(user, "\"username\":", ',');
-    (void)snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
+    snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
     if (memmem(user.data, user.size_bytes, provider, strlen(provider)) != NULL) {
-        (void)snprintf(group, CLIENT_NAME_BYTES, "provider");
+        snprintf(group, CLIENT_NAME_BYTES, "provider");
     } else if (name.size_bytes == 0 || strcmp(client, "\"system:anonymous\"") == 0) {
         name = record_member(line, "\"sourceIPs\":[", ']');
-        (void)snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
-        (void)snprintf(group, CLIENT_NAME_BYTES, "anonymous");
+        snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
+        snprintf(group, CLIENT_NAME_BYTES, "anonymous");
     } else if (string_has_prefix(client, "\"" TOKEN_ACCOUNT) ||
                string_has_prefix(client, "\"shoal:namespace:")) {
-        (void)snprintf(group, CLIENT_NAME_BYTES, "%.*s", (int)(strrchr(client, ':') - client),
-                       client);
+        snprintf(group, CLIENT_NAME_BYTES, "%.*s", (int)(strrchr(client, ':') - client), client);
     } else {
-        (void)snprintf(group, CLIENT_NAME_BYTES, "cluster");
+        snprintf(group, CLIENT_NAME_BYTES, "cluster");
     }
 }
 
@@ -62,12 +61,12 @@ static json_int_t add_to_client(json_t *shares, struct bytes line, json_int_t mo
     char group[CLIENT_NAME_BYTES], client[CLIENT_NAME_BYTES];
     find_record_client(line, group, client);
     if (json_object_get(shares, group) == NULL)
-        (void)json_object_set_new_nocheck(shares, group, json_object());
+        json_object_set_new_nocheck(shares, group, json_object());
     json_t *clients = json_object_get(shares, group);
     if (json_object_get(clients, client) == NULL && json_object_size(clients) >= GROUP_CLIENTS_MAX)
         client[0] = '\0';
     const json_int_t size_bytes = json_integer_value(json_object_get(clients, client));
-    (void)json_object_set_new_nocheck(clients, client, json_integer(size_bytes + more_bytes));
+    json_object_set_new_nocheck(clients, client, json_integer(size_bytes + more_bytes));
     return size_bytes;
 }
 
@@ -97,13 +96,12 @@ void audit_shares_divide(json_t *shares, uint64_t space_bytes)
 {
     json_auto_t *totals = json_object();
     JSON_OBJECT_FOREACH (group, clients, shares)
-        (void)json_object_set_new_nocheck(totals, group,
-                                          json_integer(capped_sum(clients, INT64_MAX)));
+        json_object_set_new_nocheck(totals, group, json_integer(capped_sum(clients, INT64_MAX)));
     const json_int_t group_bytes = fair_share_bytes(totals, (json_int_t)space_bytes);
     JSON_OBJECT_FOREACH (group, clients, shares) {
         const json_int_t client_bytes = fair_share_bytes(clients, group_bytes);
         JSON_OBJECT_FOREACH (client, size, clients)
-            (void)json_integer_set(size, json_integer_value(size) - client_bytes);
+            json_integer_set(size, json_integer_value(size) - client_bytes);
     }
 }
 

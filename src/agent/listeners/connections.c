@@ -12,6 +12,7 @@
 #include "audit_log.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "listeners_internal.h"
 #include "network/services.h"
 #include "state/step.h"
@@ -109,8 +110,6 @@ static void local_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *b
 {
     /* Connections can share one buffer, because data is consumed immediately. */
     static char shared[READ_BYTES];
-    (void)handle;
-    (void)suggested_bytes;
     *buffer = uv_buf_init(shared, sizeof(shared));
 }
 
@@ -133,7 +132,7 @@ static void local_pause(void *context, bool paused)
 {
     uv_stream_t *pipe = (uv_stream_t *)&((struct local *)context)->pipe;
     if (paused)
-        (void)uv_read_stop(pipe);
+        uv_read_stop(pipe);
     else if (!uv_is_closing((uv_handle_t *)pipe))
         (void)uv_read_start(pipe, local_alloc, local_on_read);
 }
@@ -200,8 +199,8 @@ static void listen_when_synced(struct agent *agent)
     api_port_reconcile(agent);
     services_changed(agent);
     if (status < 0) {
-        (void)error_set(&agent->fatal, ERROR_IO, "cannot listen on %s/shoal.sock: %s",
-                        agent->options->run_dir, uv_strerror(status));
+        error_set(&agent->fatal, ERROR_IO, "cannot listen on %s/shoal.sock: %s",
+                  agent->options->run_dir, uv_strerror(status));
         agent_stop(agent);
     }
 }
@@ -225,7 +224,7 @@ void listeners_serve(struct agent *agent)
     if (!agent->serves_api && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
         due_boot_ms = now_boot_ms + LISTEN_RETRY_MS;
     if (due_boot_ms == BOOT_MS_NEVER) {
-        (void)uv_timer_stop(&agent->listeners->api_timer);
+        uv_timer_stop(&agent->listeners->api_timer);
         return;
     }
     /* Wait at least 1 ms: libuv would run a 0 ms timer in the same iteration, so a long list
@@ -234,7 +233,7 @@ void listeners_serve(struct agent *agent)
     uint64_t delay_ms = due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1;
     if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->listeners->api_timer) ||
         uv_timer_get_due_in(&agent->listeners->api_timer) > 1)
-        (void)uv_timer_start(&agent->listeners->api_timer, on_api_timer, delay_ms, 0);
+        uv_timer_start(&agent->listeners->api_timer, on_api_timer, delay_ms, 0);
 }
 
 int listeners_open(struct agent *agent, struct error *error)
@@ -251,7 +250,7 @@ int listeners_open(struct agent *agent, struct error *error)
     (void)unlink(path);
     mode_t old_mask = umask(0177);
     int status = uv_pipe_bind(&agent->listeners->socket, path);
-    (void)umask(old_mask);
+    umask(old_mask);
     if (status < 0)
         return error_set(error, ERROR_IO, "cannot listen on %s: %s", path, uv_strerror(status));
     agent->opened_boot_ms = agent_now().boot_ms;
@@ -318,7 +317,6 @@ static void remote_on_data(void *context, struct net_tunnel *tunnel, struct byte
 {
     struct remote *remote = context;
     struct agent *agent = remote->agent;
-    (void)tunnel;
     api_connection_data(remote->connection, data); /* May free `remote`. */
     agent_due(agent, WORK_API_DEADLINE);
 }
@@ -326,22 +324,18 @@ static void remote_on_data(void *context, struct net_tunnel *tunnel, struct byte
 static void remote_on_eof(void *context, struct net_tunnel *tunnel)
 {
     struct remote *remote = context;
-    (void)tunnel;
     api_connection_eof(remote->connection);
 }
 
 static void remote_on_writable(void *context, struct net_tunnel *tunnel)
 {
     struct remote *remote = context;
-    (void)tunnel;
     api_connection_writable(remote->connection);
 }
 
 static void remote_on_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
 {
     struct remote *remote = context;
-    (void)tunnel;
-    (void)error;
     remote_free(remote);
 }
 
@@ -353,7 +347,6 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         return;
     struct remote *remote = MEM_NEW(struct remote);
     remote->agent = agent;
-    (void)peer;
     remote->tunnel = tunnel;
     const struct api_transport transport = {
         .context = remote,
@@ -387,7 +380,7 @@ void listeners_close(struct agent *agent)
     if (agent->api == NULL)
         return;
     api_flush(agent->api);
-    (void)snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
+    TEXT_FORMAT(path, "%s/shoal.sock", agent->options->run_dir);
     (void)unlink(path);
     struct local *local;
     LIST_FOREACH (local, &agent->listeners->locals, entry)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "os/program.h"
 #include "pod_network.h"
 
@@ -29,8 +30,8 @@ static bool edit_rule(const char *action, const char *match, const char *data_di
 {
     char name[PODNET_NAME_BYTES_MAX], command[160];
     network_name(data_dir, name);
-    (void)snprintf(command, sizeof(command),
-                   IPTABLES "%s FORWARD %s -m comment --comment %s -j ACCEPT", action, match, name);
+    TEXT_FORMAT(command, IPTABLES "%s FORWARD %s -m comment --comment %s -j ACCEPT", action, match,
+                name);
     return succeeds(command);
 }
 

@@ -46,7 +46,7 @@ static void schedule(struct floating *floating, uint64_t delay_ms)
 {
     if (!floating->stopped && (!uv_is_active((uv_handle_t *)&floating->timer) ||
                                uv_timer_get_due_in(&floating->timer) > delay_ms))
-        (void)uv_timer_start(&floating->timer, on_timer, delay_ms, 0);
+        uv_timer_start(&floating->timer, on_timer, delay_ms, 0);
 }
 
 /* ---- The host's addresses */

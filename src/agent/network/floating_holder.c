@@ -181,8 +181,6 @@ static void on_timer(uv_timer_t *timer)
 
 static void on_packets(uv_poll_t *poll, int status, int events)
 {
-    (void)status;
-    (void)events;
     if (read_packets(poll->data))
         holder_run(poll->data);
 }
@@ -285,10 +283,10 @@ void holder_run(struct floating_holder *holder)
                   &holder->address_error);
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (due_boot_ms == BOOT_MS_NEVER)
-        (void)uv_timer_stop(&holder->timer);
+        uv_timer_stop(&holder->timer);
     else
-        (void)uv_timer_start(&holder->timer, on_timer,
-                             due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1, 0);
+        uv_timer_start(&holder->timer, on_timer,
+                       due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1, 0);
 }
 
 void holder_report_conflicts(const struct floating_holder *holder, struct floating_report *report)

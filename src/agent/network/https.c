@@ -188,7 +188,6 @@ static void stop(struct https_stream *stream)
 static void stream_close(void *context, void *handle)
 {
     struct https_stream *stream = handle;
-    (void)context;
     stop(stream);
     stream->is_closed = true;
     free_if_unused(stream);
@@ -245,7 +244,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     struct https_stream *stream = poll->data;
     struct error error = ERROR_INIT;
     uint8_t data[HTTP_STREAM_READ_BYTES_MIN];
-    (void)status, (void)events; /* Reading reports the error of the socket. */
+    /* Reading reports the error of the socket. */
     send_output(stream);
     for (int i = 0; i < TRANSFERS_PER_TURN && !stream->stopped && !stream->paused; i++) {
         ssize_t size = http_stream_read(stream->connection, data, sizeof(data), &error);
@@ -306,7 +305,6 @@ static int stream_open(void *context, const struct api_https_target *target,
 static void stream_write(void *context, void *handle, struct bytes data)
 {
     struct https_stream *stream = handle;
-    (void)context;
     buf_append_bytes(&stream->output, data);
     watch(stream);
 }
@@ -314,14 +312,12 @@ static void stream_write(void *context, void *handle, struct bytes data)
 static size_t stream_queued_bytes(void *context, void *handle)
 {
     const struct https_stream *stream = handle;
-    (void)context;
     return stream->output.size_bytes; /* What has been sent still takes memory. */
 }
 
 static void stream_pause(void *context, void *handle, bool paused)
 {
     struct https_stream *stream = handle;
-    (void)context;
     stream->paused = paused;
     watch(stream);
 }

@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "net_probes.h"
 #include "os/file.h"
 #include "peer_paths.h"
@@ -69,8 +70,7 @@ static void add_member(struct net_check *check, const struct core_member *member
         return;
     struct net_probe probe = {
         .what = "node", .ip = load_be32(node.ip + 12), .port = record->address.port};
-    (void)snprintf(probe.to, sizeof(probe.to), "%.*s", (int)record->name.size_bytes,
-                   (const char *)record->name.data);
+    TEXT_FORMAT(probe.to, "%.*s", (int)record->name.size_bytes, (const char *)record->name.data);
     (void)net_probes_add(&check->probes, &probe);
     if (peer_paths_find(check->agent, member, &paths))
         add_pods_probe(check, &paths, &probe);
@@ -91,7 +91,7 @@ static bool add_service(void *context, const struct service *service)
             continue;
         struct net_probe probe = {
             .what = "service", .ip = service->cluster_ip, .port = spec->ports[i].port};
-        (void)snprintf(probe.to, sizeof(probe.to), "%s/%s", service->namespace_name, service->name);
+        TEXT_FORMAT(probe.to, "%s/%s", service->namespace_name, service->name);
         (void)net_probes_add(&check->probes, &probe);
         probe.what = "node port";
         probe.ip = load_be32(check->agent->local_address.ip + 12);
@@ -139,24 +139,24 @@ static void add_fix(json_t *json, const struct firewall_survey *firewalls, unsig
     buf_auto_t commands = BUF_INIT;
     firewall_advise(firewalls, traffic, &commands);
     if (commands.size_bytes > 0)
-        (void)json_object_set_new(json, "fix", json_string(buf_text(&commands)));
+        json_object_set_new(json, "fix", json_string(buf_text(&commands)));
 }
 
 static json_t *probe_to_json(const struct net_probe *probe, const struct firewall_survey *firewalls)
 {
     char address[INET_ADDRSTRLEN] = "";
-    (void)inet_ntop(AF_INET, &(struct in_addr){htonl(probe->ip)}, address, sizeof(address));
+    inet_ntop(AF_INET, &(struct in_addr){htonl(probe->ip)}, address, sizeof(address));
     json_t *json =
         json_pack("{s:s, s:s, s:s, s:i, s:i}", "what", probe->what, "to", probe->to, "address",
                   address, "port", (int)probe->port, "milliseconds", (int)probe->took_ms);
     if (probe->is_plain)
-        (void)json_object_set_new(json, "plain", json_true());
+        json_object_set_new(json, "plain", json_true());
     if (probe->errnum == 0)
         return json;
-    (void)json_object_set_new(json, "error",
-                              probe->hint != NULL
-                                  ? json_sprintf("%s (%s)", describe_failure(probe), probe->hint)
-                                  : json_string(describe_failure(probe)));
+    json_object_set_new(json, "error",
+                        probe->hint != NULL
+                            ? json_sprintf("%s (%s)", describe_failure(probe), probe->hint)
+                            : json_string(describe_failure(probe)));
     add_fix(json, firewalls, probe->traffic);
     return json;
 }
@@ -178,12 +178,12 @@ static json_t *external_to_json(const struct agent *agent, const struct firewall
     json_t *json = json_pack("{s:s, s:s}", "what", "external", "to", "external networks");
     if (core_member(agent->core, agent->identity.id, &self) &&
         self.network_problem.size_bytes > 0) {
-        (void)json_object_set_new(
+        json_object_set_new(
             json, "error",
             json_stringn((const char *)self.network_problem.data, self.network_problem.size_bytes));
         add_fix(json, firewalls, FIREWALL_FORWARDED);
     } else if (!has_route_outside()) {
-        (void)json_object_set_new(json, "error", json_string("the host has no default route"));
+        json_object_set_new(json, "error", json_string("the host has no default route"));
     }
     return json;
 }
@@ -193,8 +193,8 @@ static void on_checked(void *user, const struct net_probes *results)
     struct net_check *check = user;
     json_t *probes = json_array();
     for (size_t i = 0; i < results->count; i++)
-        (void)json_array_append_new(probes, probe_to_json(&results->items[i], &results->firewalls));
-    (void)json_array_append_new(probes, external_to_json(check->agent, &results->firewalls));
+        json_array_append_new(probes, probe_to_json(&results->items[i], &results->firewalls));
+    json_array_append_new(probes, external_to_json(check->agent, &results->firewalls));
     check->done(check->user, probes);
     mem_free(check);
 }

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dns/message.h"
 #include "network_internal.h"
 #include "os/file.h"
@@ -50,7 +51,7 @@ void net_probes_add_local(const struct agent *agent, struct net_probes *probes)
                               .what = "pods",
                               .hint = "between pods of this node",
                               .traffic = FIREWALL_FORWARDED};
-    (void)snprintf(probe.to, sizeof(probe.to), "%s", agent->name);
+    TEXT_COPY(probe.to, agent->name);
     (void)net_probes_add(probes, &probe);
 
     probe = (struct net_probe){.method = NET_PROBE_RESOLVE,
@@ -58,7 +59,7 @@ void net_probes_add_local(const struct agent *agent, struct net_probes *probes)
                                .port = DNS_PORT,
                                .what = "dns",
                                .hint = "the DNS server (shoal edge) does not respond"};
-    (void)snprintf(probe.to, sizeof(probe.to), "%s", agent->name);
+    TEXT_COPY(probe.to, agent->name);
     (void)net_probes_add(probes, &probe);
 
     probe.is_from_pod = true;
@@ -68,7 +69,7 @@ void net_probes_add_local(const struct agent *agent, struct net_probes *probes)
 
     probe.ip = services_dns_ip(agent);
     probe.what = "service";
-    (void)snprintf(probe.to, sizeof(probe.to), "kube-system/kube-dns");
+    TEXT_FORMAT(probe.to, "kube-system/kube-dns");
     if (probe.ip != 0)
         (void)net_probes_add(probes, &probe);
 }

@@ -129,8 +129,6 @@ static void wake(struct network_watch *watch);
 
 static void on_notification(uv_poll_t *poll, int status, int events)
 {
-    (void)status;
-    (void)events;
     wake(poll->data);
 }
 
@@ -172,7 +170,7 @@ static void finish_check(struct network_watch *watch)
         watch->check_pause_ms = backoff_next_ms(watch->check_pause_ms, CHECK_MS, CHECK_MS_MAX);
     }
     if (runtime_pods_count(agent->runtime) > 0)
-        (void)uv_timer_start(&watch->check_timer, on_check, watch->check_pause_ms, 0);
+        uv_timer_start(&watch->check_timer, on_check, watch->check_pause_ms, 0);
 }
 
 static void wait_for_change(struct network_watch *watch)
@@ -303,7 +301,7 @@ static void on_worked(void *context)
     if (watch->changes.policies_lost)
         policies_reinstall(watch->agent);
     if (watch->changes.host_changed)
-        (void)uv_timer_start(&watch->moved_timer, on_moved, MOVED_MS, 0);
+        uv_timer_start(&watch->moved_timer, on_moved, MOVED_MS, 0);
     if (!failed && watch->move)
         finish_subnet_change(watch);
     if (!failed)
@@ -334,9 +332,9 @@ static void wake(struct network_watch *watch)
 {
     if (watch->working || watch->stopped || uv_is_active((uv_handle_t *)&watch->timer))
         return;
-    (void)uv_poll_stop(&watch->poll);
-    (void)uv_timer_start(&watch->timer, on_timer,
-                         was_just_repaired(watch) ? watch->pause_ms : GATHER_MS, 0);
+    uv_poll_stop(&watch->poll);
+    uv_timer_start(&watch->timer, on_timer, was_just_repaired(watch) ? watch->pause_ms : GATHER_MS,
+                   0);
 }
 
 void network_start_reconciling(struct agent *agent)

@@ -41,7 +41,7 @@ static bool address_towards(const struct address *peer, struct address *ret_addr
         return false;
     bool has_route = connect(fd, &sockaddr.sa, size_bytes) == 0 &&
                      getsockname(fd, &sockaddr.sa, &size_bytes) == 0;
-    (void)close(fd);
+    close(fd);
     struct address from = sockaddr_to_address(&sockaddr.sa);
     if (!has_route || !avoid_floating(&from))
         return false;
@@ -76,7 +76,7 @@ static bool is_host_address(const struct address *address)
     int fd = sockaddr_socket(&any_port, SOCK_DGRAM, &at);
     bool here = fd >= 0 && bind(fd, &at.sa, sizeof(at)) == 0;
     if (fd >= 0)
-        (void)close(fd);
+        close(fd);
     return here;
 }
 

@@ -135,7 +135,7 @@ static void on_hold_tick(uv_timer_t *timer)
             held_check_oldest(&unchecked->held, &ctx);
     }
     if (!has_held)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 static void hold_packet(struct on_demand *state, const struct held_packet *packet)
@@ -158,13 +158,12 @@ static void on_queue_readable(uv_poll_t *poll, int status, int events)
 {
     struct on_demand *state = poll->data;
     struct held_packet packet;
-    (void)status, (void)events;
     if (!has_current_services(state))
         return;
     for (size_t i = 0; i < PACKETS_PER_POLL_MAX && hold_queue_receive(state->queue, &packet); i++)
         hold_packet(state, &packet);
     if (!uv_is_active((uv_handle_t *)&state->tick_timer))
-        (void)uv_timer_start(&state->tick_timer, on_hold_tick, 0, HELD_TICK_MS);
+        uv_timer_start(&state->tick_timer, on_hold_tick, 0, HELD_TICK_MS);
 }
 
 /* ---- Open connections */
@@ -345,7 +344,7 @@ static void note_service(void *context, const struct service *service, const uin
 
 static void start_watching(struct on_demand *state)
 {
-    (void)uv_timer_start(&state->sample_timer, on_sample_timer, SAMPLE_MS, SAMPLE_MS);
+    uv_timer_start(&state->sample_timer, on_sample_timer, SAMPLE_MS, SAMPLE_MS);
     state->queue_error = ERROR_INIT;
     if (hold_queue_open(&state->queue, &state->queue_error) < 0)
         return;
@@ -386,7 +385,7 @@ void on_demand_changed(struct agent *agent, const char *namespace_name)
 {
     json_t *changed = agent->network->on_demand->changed;
     if (changed != NULL)
-        (void)json_object_set_new(changed, namespace_name, json_true());
+        json_object_set_new(changed, namespace_name, json_true());
 }
 
 bool on_demand_holds(struct agent *agent, const struct service *service, size_t port_index)
@@ -433,7 +432,7 @@ void on_demand_measure_limits(const struct agent *agent, struct limits *limits)
     for (size_t i = 0; i < count; i++) {
         const char *name = state->ports[i].namespace_name;
         const json_int_t own_count = json_integer_value(json_object_get(counts, name)) + 1;
-        (void)json_object_set_new(counts, name, json_integer(own_count));
+        json_object_set_new(counts, name, json_integer(own_count));
         largest_count = max_u64(largest_count, (uint64_t)own_count);
     }
     limits->of[LIMIT_WAKE_PORTS] = (struct limit_usage){count, ON_DEMAND_PORTS_MAX};

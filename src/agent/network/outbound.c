@@ -84,7 +84,7 @@ int outbound_route(struct agent *agent, const char *key, struct address *to, str
                                            .labels = KUBE_METADATA(object)->labels,
                                            .locate = locate,
                                            .context = agent};
-    (void)address_format(to, text);
+    address_format(to, text);
     const char *problem = core_route_request(agent->core, &request, to);
     return problem == NULL
                ? 0

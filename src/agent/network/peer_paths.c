@@ -41,14 +41,14 @@ static void on_finder_due(uv_timer_t *timer)
     bool has_changed = false;
     const boot_ms_t next_boot_ms = path_finder_advance(paths->finder, now_boot_ms, &has_changed);
     if (next_boot_ms != BOOT_MS_NEVER)
-        (void)uv_timer_start(timer, on_finder_due, next_boot_ms - now_boot_ms, 0);
+        uv_timer_start(timer, on_finder_due, next_boot_ms - now_boot_ms, 0);
     if (has_changed)
         network_paths_changed(paths->agent);
 }
 
 static void advance_finder_soon(struct peer_paths *paths)
 {
-    (void)uv_timer_start(&paths->timer, on_finder_due, 0, 0);
+    uv_timer_start(&paths->timer, on_finder_due, 0, 0);
 }
 
 /* ---- Sockets */
@@ -65,7 +65,6 @@ static void send_path_probe(struct probe_socket *socket, const struct sockaddr *
 static void on_probe_buffer(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct peer_paths *paths = ((struct probe_socket *)handle->data)->paths;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(paths->datagram, sizeof(paths->datagram));
 }
 
@@ -75,7 +74,6 @@ static void on_path_probe(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buf
     struct probe_socket *socket = udp->data;
     struct peer_paths *paths = socket->paths;
     struct path_probe probe;
-    (void)flags;
     if (size_bytes <= 0 ||
         !path_probe_decode((struct bytes){(uint8_t *)buffer->base, (size_t)size_bytes}, &probe))
         return;

@@ -31,10 +31,10 @@ void network_name(const char *data_dir, char name[static PODNET_NAME_BYTES_MAX])
     if (realpath(data_dir, path) != NULL)
         data_dir = path;
     if (strcmp(data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
-        (void)snprintf(name, PODNET_NAME_BYTES_MAX, "%s", PODNET_NAME_DEFAULT);
+        snprintf(name, PODNET_NAME_BYTES_MAX, "%s", PODNET_NAME_DEFAULT);
     else
-        (void)snprintf(name, PODNET_NAME_BYTES_MAX, "shoal%08x",
-                       (unsigned int)hash64(data_dir, strlen(data_dir), 0));
+        snprintf(name, PODNET_NAME_BYTES_MAX, "shoal%08x",
+                 (unsigned int)hash64(data_dir, strlen(data_dir), 0));
 }
 
 int network_open(struct agent *agent, struct error *error)

@@ -166,7 +166,7 @@ static void on_timer(uv_timer_t *timer);
 static void schedule(struct policy_feed *feed, uint64_t delay_ms)
 {
     if (!feed->working && !feed->stopped)
-        (void)uv_timer_start(&feed->timer, on_timer, delay_ms, 0);
+        uv_timer_start(&feed->timer, on_timer, delay_ms, 0);
 }
 
 static void on_worked(void *context)

@@ -144,7 +144,7 @@ static void on_ports_reviewed(void *context)
             watch->is_proxy_port_taken[i] = !watch->is_proxy_port_taken[i];
             watch->on_proxy_ports(watch->agent);
         }
-    (void)uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
+    uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
 }
 
 static void on_ports_due(uv_timer_t *timer)
@@ -185,7 +185,7 @@ void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent
     podnet_load_ports(agent->podnet, buf_text(&saved),
                       (uint16_t[]){agent->options->http_port, agent->options->https_port});
     loop_timer_init(agent, &watch->timer, watch);
-    (void)uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
+    uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
 }
 
 void port_watch_close(struct agent *agent)

@@ -181,7 +181,7 @@ static void on_tested(void *user, const struct net_probes *results)
     test->firewalls = results->firewalls;
     report_local(test);
     has_failed |= report_peers(test);
-    (void)uv_timer_start(&test->timer, on_test_due, has_failed ? RETEST_MS : TEST_MS, 0);
+    uv_timer_start(&test->timer, on_test_due, has_failed ? RETEST_MS : TEST_MS, 0);
 }
 
 static void on_test_due(uv_timer_t *timer)
@@ -198,7 +198,7 @@ void self_test_open(struct agent *agent)
     struct self_test *test = MEM_NEW(struct self_test);
     test->agent = agent;
     loop_timer_init(agent, &test->timer, test);
-    (void)uv_timer_start(&test->timer, on_test_due, TEST_MS, 0);
+    uv_timer_start(&test->timer, on_test_due, TEST_MS, 0);
     agent->network->self_test = test;
 }
 

@@ -557,7 +557,7 @@ static void report_port_conflicts(struct service_feed *feed)
     const char *name;
     json_t *conflict;
     if (feed->begin)
-        (void)json_object_clear(feed->conflicts);
+        json_object_clear(feed->conflicts);
     for (size_t i = 0; i < feed->owners_count; i++)
         note_port_conflicts(feed, &feed->owners[i], feed->names[i]);
     json_object_foreach(feed->conflicts, name, conflict)
@@ -568,7 +568,7 @@ static void report_port_conflicts(struct service_feed *feed)
     if (text.size_bytes == 0 ||
         (feed->retry_ms == RETRY_MS && uv_is_active((uv_handle_t *)&feed->retry_timer)))
         return;
-    (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
+    uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
     feed->retry_ms = backoff_next_ms(feed->retry_ms, RETRY_SOON_MS, RETRY_MS);
 }
 
@@ -601,7 +601,7 @@ static void on_worked(void *context)
                   "connections from this node cannot wake workloads", &feed->hold_error);
     feed->settled = feed->settle && !failed;
     if (failed)
-        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
+        uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
     else
         report_port_conflicts(feed);
     if (feed->settled && !feed->was_installed)
@@ -674,7 +674,7 @@ static void on_timer(uv_timer_t *timer)
 static void wake(struct service_feed *feed)
 {
     if (!feed->working && !feed->stopped)
-        (void)uv_timer_start(&feed->timer, on_timer, 0, 0);
+        uv_timer_start(&feed->timer, on_timer, 0, 0);
 }
 
 void services_changed(struct agent *agent)
@@ -734,7 +734,7 @@ void services_try_again(struct agent *agent)
         return;
     feed->retry_ms = RETRY_SOON_MS;
     if (uv_is_active((uv_handle_t *)&feed->retry_timer))
-        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_SOON_MS, 0);
+        uv_timer_start(&feed->retry_timer, on_retry, RETRY_SOON_MS, 0);
 }
 
 void services_open(struct agent *agent)

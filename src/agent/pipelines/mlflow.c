@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "http/client.h"
 #include "jobs.h"
 #include "mlflow_worker.h"
@@ -74,9 +75,9 @@ static void record_outcome(const struct mlflow_export *task)
     bool sent = error->code == ERROR_NONE;
     json_auto_t *progress = slice_parse(stored->json);
     if (progress != NULL && stored->status->is_set) {
-        (void)json_object_set_new(progress, "status",
-                                  model_mlflow_note(stored->status, sent ? task->run_id : NULL,
-                                                    error->message, agent_now().wall_ms));
+        json_object_set_new(progress, "status",
+                            model_mlflow_note(stored->status, sent ? task->run_id : NULL,
+                                              error->message, agent_now().wall_ms));
         MEM_AUTO char *text = json_dumps(progress, JSON_COMPACT | JSON_SORT_KEYS);
         const struct core_request request = {.verb = CORE_APPLY,
                                              .key = task->progress_key,
@@ -104,8 +105,8 @@ static void start(struct mlflow_export *task, void (*work)(void *), void (*done)
 {
     if (jobs_start(task->agent->jobs, work, done, task))
         return;
-    (void)error_set(&task->error, ERROR_UNAVAILABLE,
-                    "cannot start the export to MLflow: the node is busy");
+    error_set(&task->error, ERROR_UNAVAILABLE,
+              "cannot start the export to MLflow: the node is busy");
     finish(task);
 }
 
@@ -128,7 +129,7 @@ static int read_secret(struct mlflow_export *task, const char *namespace_name, s
     buf_auto_t plain = BUF_INIT;
     if (name[0] == '\0')
         return 0;
-    (void)snprintf(key, sizeof(key), "secrets/%s/%s", namespace_name, name);
+    TEXT_FORMAT(key, "secrets/%s/%s", namespace_name, name);
     json_auto_t *opened = configs_object(task->agent, key, error);
     if (opened == NULL)
         return -1;
@@ -157,11 +158,11 @@ static int read_uri(struct mlflow_export *task, struct error *error)
     char address[ADDRESS_TEXT_BYTES_MAX];
     while (uri_bytes > 0 && uri[uri_bytes - 1] == '/')
         uri_bytes--;
-    (void)snprintf(task->base, sizeof(task->base), "%.*s", (int)uri_bytes, uri);
+    TEXT_FORMAT(task->base, "%.*s", (int)uri_bytes, uri);
     if (http_url_parse(task->base, &task->lookup, error) < 0)
         return -1;
     if (remote_servers_find_service(task->agent, task->lookup.host, address))
-        (void)snprintf(task->lookup.host, sizeof(task->lookup.host), "%s", address);
+        TEXT_COPY(task->lookup.host, address);
     return 0;
 }
 
@@ -186,10 +187,10 @@ void mlflow_send(struct agent *agent, const char *run_key)
         return;
     struct mlflow_export *task = MEM_NEW(struct mlflow_export);
     *task = (struct mlflow_export){.agent = agent, .headers = BUF_INIT, .error = ERROR_INIT};
-    (void)model_uid_format(object->uid, task->uid);
-    (void)model_key_format(&key, task->run_key);
+    model_uid_format(object->uid, task->uid);
+    model_key_format(&key, task->run_key);
     model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object->uid);
-    (void)model_key_format(&key, task->progress_key);
+    model_key_format(&key, task->progress_key);
     const struct store_object *progress = core_get(agent->core, task->progress_key);
     task->run = KUBE_DECODE(pipeline_run, object->body);
     task->status =

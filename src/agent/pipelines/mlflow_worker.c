@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "http/client.h"
 #include "model/encoding/json_field.h"
@@ -50,9 +51,9 @@ static json_t *call_api(const struct mlflow_client *task, const char *path, cons
         json = json_loadb(buf_text(&response), response.size_bytes, 0, NULL);
         if (http_status(exchange) != 200 || json == NULL) {
             const char *message = field_text(json, "message");
-            (void)error_set(error, http_status(exchange) == 404 ? ERROR_NOT_FOUND : ERROR_IO,
-                            "MLflow request %s failed with status %d%s%.200s", path,
-                            http_status(exchange), message[0] != '\0' ? ": " : "", message);
+            error_set(error, http_status(exchange) == 404 ? ERROR_NOT_FOUND : ERROR_IO,
+                      "MLflow request %s failed with status %d%s%.200s", path,
+                      http_status(exchange), message[0] != '\0' ? ": " : "", message);
             json_decref(json);
             json = NULL;
         }
@@ -86,7 +87,7 @@ static bool find_experiment(const struct mlflow_client *task,
         response = call_api(task, "experiments/create", body, error);
         id = field_text(response, "experiment_id");
     }
-    (void)snprintf(ret_id, MLFLOW_ID_BYTES_MAX, "%s", id);
+    snprintf(ret_id, MLFLOW_ID_BYTES_MAX, "%s", id);
     return ret_id[0] != '\0';
 }
 
@@ -100,15 +101,14 @@ static bool find_run(struct mlflow_client *task, const char *experiment, struct 
     json_t *response = call_api(task, "runs/search", body, error);
     json_decref(body);
     const json_t *first = json_array_get(json_object_get(response, "runs"), 0);
-    (void)snprintf(task->run_id, sizeof(task->run_id), "%s", field_text(first, "info.run_id"));
+    TEXT_COPY(task->run_id, field_text(first, "info.run_id"));
     if (response != NULL && task->run_id[0] == '\0') {
         json_decref(response);
         body =
             model_mlflow_create(task->order.run, task->order.status, experiment, task->order.uid);
         response = call_api(task, "runs/create", body, error);
         json_decref(body);
-        (void)snprintf(task->run_id, sizeof(task->run_id), "%s",
-                       field_text(response, "run.info.run_id"));
+        TEXT_COPY(task->run_id, field_text(response, "run.info.run_id"));
     }
     json_decref(response);
     return task->run_id[0] != '\0';
@@ -125,8 +125,8 @@ static int export_run(struct worker_task *worker, struct error *error)
     json_t *batch = NULL;
     if (!find_experiment(task, experiment, error) || !find_run(task, experiment, error)) {
         if (error->code == ERROR_NONE)
-            (void)error_set(error, ERROR_CORRUPT,
-                            "the tracking server's response is not a valid MLflow response");
+            error_set(error, ERROR_CORRUPT,
+                      "the tracking server's response is not a valid MLflow response");
         return -1;
     }
     for (size_t part = 0; error->code == ERROR_NONE &&

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "images/pulls.h"
 #include "model/pipeline/pipeline.h"
 #include "podspec/pod_table.h"
@@ -15,7 +16,7 @@
 int step_files_open(struct agent *agent, struct error *error)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
     return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
@@ -34,9 +35,9 @@ static const struct kube_step_files *read_wanted(const struct model_pod *spec, s
     if (text == NULL || is_valid)
         return wanted;
     kube_free(wanted);
-    (void)error_set(error, ERROR_INVALID,
-                    "annotation " MODEL_ANNOTATION_FILES
-                    " is invalid; pipelines set it, so remove it from the pod template");
+    error_set(error, ERROR_INVALID,
+              "annotation " MODEL_ANNOTATION_FILES
+              " is invalid; pipelines set it, so remove it from the pod template");
     return NULL;
 }
 
@@ -51,17 +52,17 @@ static bool is_available(struct agent *agent, struct agent_pod *pod, const char 
     struct error error = ERROR_INIT;
     struct fetch_request request = {.image = name, .secrets = ""};
     if (image_reference_parse(name, &reference, &error) < 0) {
-        (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
-        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        TEXT_FORMAT(wait->reason, "InvalidImageName");
+        TEXT_COPY(wait->message, error.message);
         return false;
     }
     if (image_store_has(agent->image_store, &reference, &known))
         return true;
     if (loaded_find(agent, &reference, &request.loaded))
         return pulls_join(agent, pod, &request);
-    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
-    (void)snprintf(wait->message, sizeof(wait->message),
-                   "the files of an earlier step (%s) are not known on this node yet", name);
+    TEXT_FORMAT(wait->reason, "ContainerCreating");
+    TEXT_FORMAT(wait->message, "the files of an earlier step (%s) are not known on this node yet",
+                name);
     return false;
 }
 
@@ -72,8 +73,8 @@ bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
     const struct kube_step_files *wanted = read_wanted(spec, &error);
     bool all = true;
     if (wanted == NULL) {
-        (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
-        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        TEXT_FORMAT(wait->reason, "CreateContainerConfigError");
+        TEXT_COPY(wait->message, error.message);
         return false;
     }
     KUBE_FOREACH (input, wanted->from) {
@@ -92,7 +93,7 @@ bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
 static void add_volume(struct podspec *podspec, const struct model_volume *volume, const char *step)
 {
     char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAME_CHARS_MAX];
-    (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", step);
+    TEXT_FORMAT(path, MODEL_FILES_PATH "/%s", step);
     podspec_add_volume(podspec, volume, path, false);
 }
 
@@ -111,7 +112,7 @@ static int add_from(struct agent *agent, const struct agent_pod *pod, struct pod
     if (image_store_find(agent->image_store, name, &image, error) < 0)
         return -1;
     pin_name(pod->uid, place, pin);
-    (void)snprintf(volume, sizeof(volume), STEP_FILES_VOLUME "-%zu", place);
+    TEXT_FORMAT(volume, STEP_FILES_VOLUME "-%zu", place);
     int result = image_store_pin(agent->image_store, pin, image->id, error);
     if (result == 0)
         add_volume(
@@ -132,18 +133,16 @@ static int expect_files(const struct agent *agent, const struct agent_pod *pod,
 {
     char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
     pod_id_format(pod->uid, id);
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir,
-                   id);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir, id);
     if (mkdir(path, 0700) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "%s", path);
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s/for",
-                   agent->options->data_dir, id);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY "/%s/for", agent->options->data_dir, id);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     ssize_t size_bytes = (ssize_t)strlen(namespace_name);
     bool written = fd >= 0 && write(fd, namespace_name, (size_t)size_bytes) == size_bytes;
     int result = written ? 0 : error_set_errno(error, errno, "%s", path);
     if (fd >= 0)
-        (void)close(fd);
+        close(fd);
     return result;
 }
 

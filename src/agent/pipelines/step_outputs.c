@@ -10,6 +10,7 @@
 #include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "image/archive.h"
 #include "images/prune.h"
@@ -40,8 +41,7 @@ static int open_directory(const struct agent *agent, const uint8_t pod_uid[stati
 {
     char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
     pod_id_format(pod_uid, id);
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir,
-                   id);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir, id);
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
@@ -93,7 +93,7 @@ static int add_image(struct save_job *save_job, struct image_archive *archive,
     char name[MODEL_FILES_IMAGE_BYTES_MAX], id[IMAGE_DIGEST_BYTES_MAX];
     if (image_archive_add_layer(archive, directory, &layer, error) < 0)
         return -1;
-    (void)snprintf(save_job->digest, sizeof(save_job->digest), "%s", layer.digest);
+    TEXT_COPY(save_job->digest, layer.digest);
     model_files_image(save_job->namespace_name, layer.digest, name);
     json_auto_t *config = json_pack("{s:s, s:{}, s:{s:s, s:[s]}}", "os", "linux", "config",
                                     "rootfs", "type", "layers", "diff_ids", layer.diff_id);
@@ -109,7 +109,7 @@ static int create_image(struct save_job *save_job, struct error *error)
     struct image_load_result loaded = {.references = {.items = NULL}};
     const struct image_load_options options = {.cancelled = jobs_closing(save_job->agent->jobs)};
     char directory[64];
-    (void)snprintf(directory, sizeof(directory), "/proc/self/fd/%d/data", save_job->fd);
+    TEXT_FORMAT(directory, "/proc/self/fd/%d/data", save_job->fd);
 
     int result = image_archive_open(&archive, save_job->fd, error);
     if (result == 0)
@@ -140,7 +140,6 @@ static void run_save(void *context)
 
 static void on_announced(void *user, const struct error *error)
 {
-    (void)user, (void)error;
 }
 
 static void on_saved(void *context)
@@ -157,7 +156,7 @@ static void on_saved(void *context)
         pod->has_saved_files = true;
         agent_due(agent, WORK_SAVED_FILES);
     }
-    (void)close(save_job->fd);
+    close(save_job->fd);
     mem_free(save_job);
 }
 
@@ -169,12 +168,11 @@ static void start_save(struct agent *agent, struct agent_pod *pod, int fd)
     *save_job = (struct save_job){.agent = agent, .fd = fd};
     memcpy(save_job->pod_uid, pod->uid, sizeof(pod->uid));
     (void)read_text(fd, "for", text);
-    (void)snprintf(save_job->namespace_name, sizeof(save_job->namespace_name), "%.*s",
-                   MODEL_NAMESPACE_CHARS_MAX, text);
+    TEXT_FORMAT(save_job->namespace_name, "%.*s", MODEL_NAMESPACE_CHARS_MAX, text);
     pod->is_saving_files = jobs_start(agent->jobs, run_save, on_saved, save_job);
     if (pod->is_saving_files)
         return;
-    (void)close(fd);
+    close(fd);
     mem_free(save_job);
 }
 
@@ -192,8 +190,7 @@ void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct
     if (fd < 0)
         return;
     if (read_text(fd, "digest", text)) {
-        (void)snprintf(line, sizeof(line), MODEL_FILES_OUTPUT "=%.*s\n", IMAGE_DIGEST_BYTES_MAX,
-                       text);
+        TEXT_FORMAT(line, MODEL_FILES_OUTPUT "=%.*s\n", IMAGE_DIGEST_BYTES_MAX, text);
         pod_status_prepend_message(report, status, line);
     } else if (read_text(fd, "problem", report->problem)) {
         status->state = WIRE_ASSIGNMENT_STATE_FAILED;
@@ -206,16 +203,15 @@ void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct
             return;
         }
     }
-    (void)close(fd);
+    close(fd);
 }
 
 void step_files_save(void *user, const char *pod_id, const char *directory)
 {
     const struct agent *agent = user;
     char from[PATH_MAX], to[PATH_MAX];
-    (void)snprintf(from, sizeof(from), "%s/" STEP_FILES_VOLUME, directory);
-    (void)snprintf(to, sizeof(to), "%s/" STEP_FILES_DIRECTORY "/%s/data", agent->options->data_dir,
-                   pod_id);
+    TEXT_FORMAT(from, "%s/" STEP_FILES_VOLUME, directory);
+    TEXT_FORMAT(to, "%s/" STEP_FILES_DIRECTORY "/%s/data", agent->options->data_dir, pod_id);
     (void)rename(from, to); /* Fails if the pod has no output files. */
 }
 
@@ -235,7 +231,7 @@ static void run_remove(void *context)
 static void on_removed(void *context)
 {
     struct removal *removal = context;
-    (void)close(removal->fd);
+    close(removal->fd);
     mem_free(removal);
 }
 
@@ -245,7 +241,7 @@ void step_files_forget(struct agent *agent, const uint8_t pod_uid[static 16])
     struct stat status;
     struct removal *removal = MEM_NEW(struct removal);
     pod_id_format(pod_uid, removal->id);
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
     removal->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (removal->fd >= 0 && fstatat(removal->fd, removal->id, &status, 0) == 0 &&
         jobs_start(agent->jobs, run_remove, on_removed, removal))
@@ -257,7 +253,7 @@ void step_files_forget(struct agent *agent, const uint8_t pod_uid[static 16])
 void step_files_remove_orphans(struct agent *agent)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
+    TEXT_FORMAT(path, "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
     DIR *directory = opendir(path);
     const struct dirent *entry = NULL;
     while (directory != NULL && (entry = readdir(directory)) != NULL) {
@@ -270,16 +266,12 @@ void step_files_remove_orphans(struct agent *agent)
             step_files_forget(agent, uid);
     }
     if (directory != NULL)
-        (void)closedir(directory);
+        closedir(directory);
 }
 
 static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
                       const struct error *error)
 {
-    (void)user;
-    (void)names;
-    (void)freed_bytes;
-    (void)error;
 }
 
 void step_files_prune(struct agent *agent)

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "pods.h"
 #include "podspec/pod_table.h"
 #include "runtime/listening.h"
@@ -83,7 +84,7 @@ static void check_target_ports(struct agent *agent, struct agent_pod *pod)
     if (state->failures_count % CLOSED_CHECKS_MIN != 0 ||
         strcmp(state->message, buf_text(&message)) == 0)
         return;
-    (void)snprintf(state->message, sizeof(state->message), "%s", buf_text(&message));
+    TEXT_COPY(state->message, buf_text(&message));
     if (runtime_pod_status(agent->runtime, id, &status, &ERROR_INIT) == 0)
         pods_on_status(agent, &status);
 }

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/task_template.h"
@@ -128,7 +129,7 @@ static int expand_templates(struct podspec *podspec, const struct compose_task *
         model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_HOSTNAME_TEMPLATE);
     size_t left_bytes = TEMPLATES_BYTES_MAX;
     podspec_format_uid(task->workload_uid, service_id);
-    (void)snprintf(slot, sizeof(slot), "%u", task->slot);
+    TEXT_FORMAT(slot, "%u", task->slot);
     bool fits = expand_template(podspec, &values, &hostname, &left_bytes);
     if (hostname[0] != '\0')
         podspec->pod.hostname = hostname;
@@ -268,8 +269,8 @@ void compose_settings_warn(const struct podspec *podspec, char *ret_warning, siz
         if (!is_mounted(&podspec->containers[first], volumes->items[i]))
             buf_printf(&paths, "%s%s", paths.size_bytes > 0 ? ", " : "", volumes->items[i]);
     if (paths.size_bytes > 0)
-        (void)snprintf(ret_warning, size_bytes,
-                       MODEL_UNMOUNTED_VOLUME_PREFIX
-                       " whose data is lost with this pod; to keep it, list under `volumes`: %s",
-                       buf_text(&paths));
+        snprintf(ret_warning, size_bytes,
+                 MODEL_UNMOUNTED_VOLUME_PREFIX
+                 " whose data is lost with this pod; to keep it, list under `volumes`: %s",
+                 buf_text(&paths));
 }

@@ -135,7 +135,7 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
          * tmpfs supports only since Linux 6.3. */
         result = config_files_update(fd, volume, &podspec->spec, &podspec->facts,
                                      volume->secret ? podspec->users_base : 0, error);
-        (void)close(fd);
+        close(fd);
     }
     fd_close(secret_fd);
     fd_close(secrets_fd);
@@ -188,7 +188,7 @@ static void on_written(void *context)
         pod->files_result = mem_dup(&writing->error, sizeof(writing->error));
         pod->retry_boot_ms = 0;
     }
-    (void)close(writing->pod_fd);
+    close(writing->pod_fd);
     podspec_free(writing->podspec);
     mem_free(writing);
     if (!agent->closing)
@@ -217,7 +217,7 @@ static void begin_writing(struct agent *agent, const struct agent_pod *pod, int 
         *podspec = NULL;
         return;
     }
-    (void)close(fd);
+    close(fd);
     mem_free(writing);
 }
 
@@ -363,7 +363,7 @@ static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *p
         update_pod(agent, pod_fd, pod, &text, &error) < 0)
         agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     note_secret_usage(agent, pod);
-    (void)close(pod_fd);
+    close(pod_fd);
 }
 
 /* Updates the config files of pods within the time budget. Returns true if work remains. */
@@ -410,14 +410,14 @@ static void on_timer(uv_timer_t *timer)
     uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
     if (agent->pods->is_refreshing_configs || agent->pods->configs_changed)
-        (void)uv_timer_start(timer, on_timer, pause_ms, 0);
+        uv_timer_start(timer, on_timer, pause_ms, 0);
     else
-        (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
+        uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
 }
 
 void configs_refresh(struct agent *agent)
 {
     if (!agent->pods->configs_changed)
-        (void)uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
+        uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
     agent->pods->configs_changed = true;
 }

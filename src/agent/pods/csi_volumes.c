@@ -37,8 +37,7 @@ static json_t *read_named(struct agent *agent, enum model_kind kind, const char 
     struct model_key key;
     if (model_key_set(&key, kind, namespace_name, name))
         return configs_object(agent, model_key_format(&key, text), error);
-    (void)error_set(error, ERROR_NOT_FOUND, "%s \"%s\" not found", model_kind_info(kind)->singular,
-                    name);
+    error_set(error, ERROR_NOT_FOUND, "%s \"%s\" not found", model_kind_info(kind)->singular, name);
     return NULL;
 }
 
@@ -54,7 +53,7 @@ static int add_secret(struct agent *agent, json_t *request, const char *member, 
                                      field_text(reference, "name"), error);
     if (secret == NULL)
         return error_prefix(error, "%s", buf_text(&name));
-    (void)json_object_set(request, member, field_at(secret, "data"));
+    json_object_set(request, member, field_at(secret, "data"));
     return 0;
 }
 
@@ -65,25 +64,25 @@ static json_t *describe_claim(const struct agent *agent, const char *claim_key, 
     if (request == NULL)
         return NULL;
     KUBE_LOCAL_TREE(persistent_volume, volume, request);
-    (void)json_object_del(request, "spec");
-    (void)json_object_set_new(request, "claim", json_string(claim_key));
+    json_object_del(request, "spec");
+    json_object_set_new(request, "claim", json_string(claim_key));
     KUBE_FOREACH (mode, volume->spec->access_modes)
-        (void)json_array_append_new(json_ensure(request, "accessModes", json_array),
-                                    json_string(kube_access_mode_names[mode]));
+        json_array_append_new(json_ensure(request, "accessModes", json_array),
+                              json_string(kube_access_mode_names[mode]));
     KUBE_FOREACH (option, volume->spec->mount_options)
-        (void)json_array_append_new(json_ensure(request, "mountOptions", json_array),
-                                    json_string(option));
-    (void)json_object_update_new(request, slice_parse(volume->spec->csi->json));
+        json_array_append_new(json_ensure(request, "mountOptions", json_array),
+                              json_string(option));
+    json_object_update_new(request, slice_parse(volume->spec->csi->json));
     return request;
 }
 
 static json_t *describe_inline(const struct model_pod *spec, const struct model_volume *volume)
 {
     json_t *request = slice_parse(volume->csi->json);
-    (void)json_object_set_new(request, "claim", json_string(""));
-    (void)json_object_set_new(request, "name", json_string(volume->name));
-    (void)json_object_set_new(field_at(request, "nodePublishSecretRef"), "namespace",
-                              json_string(spec->namespace_name));
+    json_object_set_new(request, "claim", json_string(""));
+    json_object_set_new(request, "name", json_string(volume->name));
+    json_object_set_new(field_at(request, "nodePublishSecretRef"), "namespace",
+                        json_string(spec->namespace_name));
     return request;
 }
 
@@ -117,7 +116,7 @@ static int add_tokens(struct agent *agent, const struct podspec *podspec,
             wanted->has_expiration_seconds ? wanted->expiration_seconds : TOKEN_TTL_S, error);
         if (token == NULL)
             return -1;
-        (void)json_object_set_new(tokens, audience, token);
+        json_object_set_new(tokens, audience, token);
     }
     if (json_object_size(tokens) == 0)
         return 0;
@@ -135,22 +134,22 @@ static int add_pod(struct agent *agent, const struct podspec *podspec,
                    json_t *request, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
-    (void)json_object_update_new(
+    json_object_update_new(
         request,
         json_pack("{s:s, s:s, s:s, s:s}", "tenant", spec->namespace_name, "podID", podspec->id,
                   "podUID", podspec->facts.pod_uid, "fsGroupPolicy",
                   driver->is_set ? kube_fs_group_policy_names[driver->spec->fs_group_policy] : ""));
     if (spec->fields.security_context->has_fs_group)
-        (void)json_object_set_new(
-            request, "fsGroup", json_integer((json_int_t)spec->fields.security_context->fs_group));
+        json_object_set_new(request, "fsGroup",
+                            json_integer((json_int_t)spec->fields.security_context->fs_group));
     if (driver->spec->pod_info_on_mount)
-        (void)json_object_set_new(
-            request, "podAttributes",
-            json_pack("{s:s, s:s, s:s, s:s, s:s}", ATTRIBUTE("pod.name"), podspec->facts.pod_name,
-                      ATTRIBUTE("pod.namespace"), spec->namespace_name, ATTRIBUTE("pod.uid"),
-                      podspec->facts.pod_uid, ATTRIBUTE("serviceAccount.name"),
-                      spec->fields.service_account_name, ATTRIBUTE("ephemeral"),
-                      field_text(request, "claim")[0] == '\0' ? "true" : "false"));
+        json_object_set_new(request, "podAttributes",
+                            json_pack("{s:s, s:s, s:s, s:s, s:s}", ATTRIBUTE("pod.name"),
+                                      podspec->facts.pod_name, ATTRIBUTE("pod.namespace"),
+                                      spec->namespace_name, ATTRIBUTE("pod.uid"),
+                                      podspec->facts.pod_uid, ATTRIBUTE("serviceAccount.name"),
+                                      spec->fields.service_account_name, ATTRIBUTE("ephemeral"),
+                                      field_text(request, "claim")[0] == '\0' ? "true" : "false"));
     return check_lifecycle(request, driver, error) < 0 ||
                    add_secret(agent, request, "nodeStageSecret", error) < 0 ||
                    add_secret(agent, request, "nodePublishSecret", error) < 0
@@ -184,7 +183,7 @@ static json_t *describe_volume(const struct agent *agent, const struct model_pod
         return NULL;
     json_t *request = describe_claim(agent, text, error);
     if (is_only_read(spec, volume->claim))
-        (void)json_object_set_new(request, "readOnly", json_true());
+        json_object_set_new(request, "readOnly", json_true());
     return request;
 }
 
@@ -333,12 +332,12 @@ void csi_volumes_release(struct agent *agent)
         return;
     json_auto_t *ids = json_object();
     RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
-        (void)json_object_set_new(ids, pod->id, json_true());
+        json_object_set_new(ids, pod->id, json_true());
     for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;) {
         char id[RUNTIME_POD_ID_CHARS + 1];
         pod_id_format(pod->uid, id);
         if (pod->state == AGENT_POD_WAITING || pod->state == AGENT_POD_RESTARTING)
-            (void)json_object_set_new(ids, id, json_true());
+            json_object_set_new(ids, id, json_true());
     }
     csi_retain(agent->csi, ids);
 }

@@ -123,8 +123,7 @@ static void on_pull(void *user, const struct api_pull *state)
         try_start(addition);
         return;
     }
-    (void)error_prefix(&error, "image %s",
-                       addition->podspec->spec.fields.containers.items[0]->image);
+    error_prefix(&error, "image %s", addition->podspec->spec.fields.containers.items[0]->image);
     finish(addition, &error);
 }
 

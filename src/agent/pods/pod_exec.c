@@ -42,37 +42,31 @@ static int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
 
 static void pod_exec_write(void *context, void *exec, struct bytes data)
 {
-    (void)context;
     runtime_exec_write(exec, data);
 }
 
 static size_t pod_exec_queued_bytes(void *context, void *exec)
 {
-    (void)context;
     return runtime_exec_queued_bytes(exec);
 }
 
 static void pod_exec_end_input(void *context, void *exec)
 {
-    (void)context;
     runtime_exec_close_input(exec);
 }
 
 static void pod_exec_pause(void *context, void *exec, bool paused)
 {
-    (void)context;
     runtime_exec_pause(exec, paused);
 }
 
 static void pod_exec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
 {
-    (void)context;
     runtime_exec_resize(exec, rows, columns);
 }
 
 static void pod_exec_close(void *context, void *exec)
 {
-    (void)context;
     runtime_exec_close(exec);
 }
 
@@ -113,31 +107,26 @@ static int pod_dial_open_exposed(void *context, const uint8_t pod_uid[static 16]
 
 static void pod_dial_write(void *context, void *dial, struct bytes data)
 {
-    (void)context;
     runtime_dial_write(dial, data);
 }
 
 static size_t pod_dial_queued_bytes(void *context, void *dial)
 {
-    (void)context;
     return runtime_dial_queued_bytes(dial);
 }
 
 static void pod_dial_shutdown(void *context, void *dial)
 {
-    (void)context;
     runtime_dial_shutdown(dial);
 }
 
 static void pod_dial_pause(void *context, void *dial, bool paused)
 {
-    (void)context;
     runtime_dial_pause(dial, paused);
 }
 
 static void pod_dial_close(void *context, void *dial)
 {
-    (void)context;
     runtime_dial_close(dial);
 }
 

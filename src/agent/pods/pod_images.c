@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "compose_settings.h"
 #include "configs.h"
 #include "csi_volumes.h"
@@ -78,8 +79,8 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
                                              request.pinned_digest, stored);
     if (image_reference_parse(request.image, &reference, &error) < 0 ||
         image_scope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
-        (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
-        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        TEXT_FORMAT(wait->reason, "InvalidImageName");
+        TEXT_COPY(wait->message, error.message);
         return false;
     }
     bool loaded = loaded_find(agent, &reference, &request.loaded);
@@ -87,12 +88,12 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
         return true;
     if (wanted->policy != KUBE_PULL_POLICY_NEVER || loaded)
         return pulls_join(agent, pod, &request);
-    (void)snprintf(wait->reason, sizeof(wait->reason), "ErrImageNeverPull");
-    (void)snprintf(wait->message, sizeof(wait->message),
-                   "image \"%s\" is not on node %s and its %s is Never; load it with: shoal image "
-                   "load FILE",
-                   wanted->name, agent->name,
-                   wanted->container != NULL ? "imagePullPolicy" : "pullPolicy");
+    TEXT_FORMAT(wait->reason, "ErrImageNeverPull");
+    TEXT_FORMAT(wait->message,
+                "image \"%s\" is not on node %s and its %s is Never; load it with: shoal image "
+                "load FILE",
+                wanted->name, agent->name,
+                wanted->container != NULL ? "imagePullPolicy" : "pullPolicy");
     return false;
 }
 
@@ -161,8 +162,8 @@ static bool gang_is_ready(struct agent *agent, struct agent_pod *pod, struct pul
     pod->gang = message != NULL ? AGENT_GANG_AWAITED : AGENT_GANG_READY;
     if (message == NULL)
         return true;
-    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
-    (void)snprintf(wait->message, sizeof(wait->message), "%s", message);
+    TEXT_FORMAT(wait->reason, "ContainerCreating");
+    TEXT_COPY(wait->message, message);
     return false;
 }
 
@@ -267,7 +268,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
     struct error ignored = ERROR_INIT;
     /* Cannot fail, because --capacity was validated at startup. */
     (void)host_capacity(agent, &capacity, &ignored);
-    (void)address_format_ip(agent->local_address.ip, host_ip);
+    address_format_ip(agent->local_address.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
     *ret_place = (struct podspec_place){
@@ -282,8 +283,8 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
         .ephemeral_bytes = capacity.ephemeral_bytes,
         .pods_memory_bytes = host_pods_memory_bytes(),
     };
-    (void)snprintf(ret_place->dns_ip, sizeof(ret_place->dns_ip), "%u.%u.%u.%u", gateway.ip[12],
-                   gateway.ip[13], gateway.ip[14], gateway.ip[15]);
+    TEXT_FORMAT(ret_place->dns_ip, "%u.%u.%u.%u", gateway.ip[12], gateway.ip[13], gateway.ip[14],
+                gateway.ip[15]);
 }
 
 int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
@@ -350,12 +351,12 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     if (result == 0)
         result = model_config_check(&podspec->spec, podspec->configs, error);
     if (complete)
-        (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
+        TEXT_FORMAT(wait->reason, "CreateContainerConfigError");
     if (result == 0 &&
         (check_runtime_class(agent, podspec->spec.fields.runtime_class_name, error) < 0 ||
          pvc_read(agent, podspec, error) < 0 || remote_servers_find(agent, podspec, error) < 0 ||
          csi_volumes_publish(agent, podspec, &place, error) < 0)) {
-        (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+        TEXT_FORMAT(wait->reason, "ContainerCreating");
         result = -1;
     }
     pod->is_misplaced = podspec->has_claim_elsewhere;
@@ -372,11 +373,11 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
             return 0;
         }
         if (error->code == ERROR_UNAVAILABLE)
-            (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+            TEXT_FORMAT(wait->reason, "ContainerCreating");
     }
     /* A pod that only waits would keep the owner of its host port from being scheduled here. */
     if (podspec != NULL && port_watch_check(agent, &podspec->spec, error) < 0)
-        (void)snprintf(wait->reason, sizeof(wait->reason), "FailedCreatePodSandBox");
+        TEXT_FORMAT(wait->reason, "FailedCreatePodSandBox");
     podspec_free(podspec);
     return -1;
 }

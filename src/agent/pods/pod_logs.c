@@ -66,7 +66,6 @@ static int pod_logs_read(void *context, void *log, struct buf *out, size_t size_
         [RUNTIME_LOG_END] = API_LOG_END,
     };
     enum runtime_log_state state = RUNTIME_LOG_END;
-    (void)context;
     if (runtime_log_read(log, out, size_bytes_max, &state, error) < 0)
         return -1;
     *ret_state = states[state];
@@ -75,7 +74,6 @@ static int pod_logs_read(void *context, void *log, struct buf *out, size_t size_
 
 static void pod_logs_close(void *context, void *log)
 {
-    (void)context;
     runtime_log_close(log);
 }
 

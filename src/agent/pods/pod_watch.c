@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "images/pulls.h"
 #include "model/pod/finish_requests.h"
 #include "pod_images.h"
@@ -79,10 +80,9 @@ static void update_advance(struct agent *agent, struct update_fetch *update, str
     const bool has_failed = now_boot_ms < update->failure_until_boot_ms;
     if (has_failed)
         wait = update->failure;
-    (void)snprintf(use->missing, sizeof(use->missing), "%s%.*s",
-                   has_failed ? POD_USE_FETCH_FAILED : "",
-                   (int)(sizeof(use->missing) - sizeof(POD_USE_FETCH_FAILED)),
-                   wait.message[0] != '\0' ? wait.message : "the download is queued");
+    TEXT_FORMAT(use->missing, "%s%.*s", has_failed ? POD_USE_FETCH_FAILED : "",
+                (int)(sizeof(use->missing) - sizeof(POD_USE_FETCH_FAILED)),
+                wait.message[0] != '\0' ? wait.message : "the download is queued");
 }
 
 /* Frees the updates that were not advanced since the last call. */
@@ -142,8 +142,7 @@ static void on_watch_timer(uv_timer_t *timer)
     }
     mem_free(pass.uses);
     updates_sweep(agent);
-    (void)uv_timer_start(timer, on_watch_timer, pass.count > 0 ? POD_USE_INTERVAL_MS : UNWATCHED_MS,
-                         0);
+    uv_timer_start(timer, on_watch_timer, pass.count > 0 ? POD_USE_INTERVAL_MS : UNWATCHED_MS, 0);
 }
 
 static void measure_draining(void *context, const struct pod_watch *watch)
@@ -161,7 +160,7 @@ static void on_drain_timer(uv_timer_t *timer)
         agent_step(pass.agent, &(struct event){.kind = EVENT_POD_USE, .pod_use = &pass.uses[i]});
     mem_free(pass.uses);
     if (pass.count == 0 || --pass.agent->pods->drain_polls_left == 0)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 void pod_watch_drains(struct agent *agent)
@@ -169,14 +168,14 @@ void pod_watch_drains(struct agent *agent)
     uv_timer_t *timer = &agent->pods->drain_timer;
     agent->pods->drain_polls_left = POD_USE_INTERVAL_MS / DRAINING_MS;
     if (timer->data != NULL && !uv_is_active((uv_handle_t *)timer))
-        (void)uv_timer_start(timer, on_drain_timer, DRAINING_MS, DRAINING_MS);
+        uv_timer_start(timer, on_drain_timer, DRAINING_MS, DRAINING_MS);
 }
 
 void pod_watch_open(struct agent *agent)
 {
     agent_timer_init(agent, &agent->pods->drain_timer);
     agent_timer_init(agent, &agent->pods->watch_timer);
-    (void)uv_timer_start(&agent->pods->watch_timer, on_watch_timer, UNWATCHED_MS, 0);
+    uv_timer_start(&agent->pods->watch_timer, on_watch_timer, UNWATCHED_MS, 0);
 }
 
 void pod_watch_close(struct agent *agent)

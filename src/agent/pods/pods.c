@@ -8,6 +8,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "configs.h"
 #include "csi/csi.h"
 #include "csi_volumes.h"
@@ -61,8 +62,8 @@ static struct deferred *defer_status(struct agent *agent, const struct agent_pod
     struct deferred *deferred = agent_defer(agent, EVENT_POD_STATUS);
     memcpy(deferred->pod.pod_uid, pod->uid, sizeof(pod->uid));
     deferred->pod.state = state;
-    (void)snprintf(deferred->reason, sizeof(deferred->reason), "%s", reason);
-    (void)snprintf(deferred->message, sizeof(deferred->message), "%s", message);
+    TEXT_COPY(deferred->reason, reason);
+    TEXT_COPY(deferred->message, message);
     return deferred;
 }
 
@@ -72,8 +73,8 @@ static void report_waiting(struct agent *agent, struct agent_pod *pod, const cha
 {
     if (strcmp(pod->reason, reason) == 0 && strcmp(pod->message, message) == 0)
         return;
-    (void)snprintf(pod->reason, sizeof(pod->reason), "%s", reason);
-    (void)snprintf(pod->message, sizeof(pod->message), "%s", message);
+    TEXT_COPY(pod->reason, reason);
+    TEXT_COPY(pod->message, message);
     defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_WAITING, reason, message)->pod.refused =
         pod_status_is_rejection(reason);
 }
@@ -166,7 +167,7 @@ void pods_unpin_unknown(struct agent *agent)
         uint8_t uid[16];
         if (strlen(names.items[i]) <= RUNTIME_POD_ID_CHARS)
             continue;
-        (void)snprintf(id, sizeof(id), "%.*s", RUNTIME_POD_ID_CHARS, names.items[i]);
+        TEXT_FORMAT(id, "%.*s", RUNTIME_POD_ID_CHARS, names.items[i]);
         pod_id_parse(id, uid);
         if (agent_pod_find(agent, uid) != NULL)
             continue;
@@ -260,7 +261,7 @@ static void start_soon(struct agent *agent)
         return;
     /* Use 1 ms, because libuv would run a 0 ms timer again before it polls for I/O. */
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&agent->pods->start_timer, on_start_timer, 1, 0);
+    uv_timer_start(&agent->pods->start_timer, on_start_timer, 1, 0);
 }
 
 static void on_gang_timer(uv_timer_t *timer)
@@ -279,7 +280,7 @@ static void on_gang_timer(uv_timer_t *timer)
         start_soon(agent);
     }
     if (!has_waiting)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 /* Tries to start the queued pods in order, until this loop iteration has used its CPU budget. If a
@@ -296,8 +297,7 @@ static void start_queued(struct agent *agent)
             try_start(agent, pod);
         if (pod->gang == AGENT_GANG_AWAITED && !agent->closing &&
             !uv_is_active((uv_handle_t *)&agent->pods->gang_timer))
-            (void)uv_timer_start(&agent->pods->gang_timer, on_gang_timer, GANG_POLL_MS,
-                                 GANG_POLL_MS);
+            uv_timer_start(&agent->pods->gang_timer, on_gang_timer, GANG_POLL_MS, GANG_POLL_MS);
         uint64_t spent_us = iterations_cpu_us() - began_us;
         agent->pods->starts_cpu_us += spent_us;
         if (pod->state == AGENT_POD_WAITING && spent_us >= START_COSTLY_US &&
@@ -334,8 +334,8 @@ static void on_unmount_timer(uv_timer_t *timer);
 static void watch_unmounts(struct agent *agent)
 {
     if (!uv_is_active((uv_handle_t *)&agent->pods->unmount_timer))
-        (void)uv_timer_start(&agent->pods->unmount_timer, on_unmount_timer, UNMOUNT_POLL_MS,
-                             UNMOUNT_POLL_MS);
+        uv_timer_start(&agent->pods->unmount_timer, on_unmount_timer, UNMOUNT_POLL_MS,
+                       UNMOUNT_POLL_MS);
 }
 
 static bool has_csi_mounts(const struct agent *agent, const struct agent_pod *pod)
@@ -381,7 +381,7 @@ static void on_unmount_timer(uv_timer_t *timer)
         return;
     const uint64_t unmount_ms = csi_volumes_unmount_ms(agent);
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
-    (void)uv_timer_stop(timer);
+    uv_timer_stop(timer);
     for (struct agent_pod *pod = pods_next(agent, NULL), *next; pod != NULL; pod = next) {
         struct delayed_stop *stop = &pod->delayed_stop;
         next = pods_next(agent, pod);
@@ -422,7 +422,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
                csi_volumes_may_need(agent, id)) {
         pod->delayed_stop =
             (struct delayed_stop){.since_boot_ms = agent_now().boot_ms, .grace_ms = grace_ms};
-        (void)snprintf(pod->delayed_stop.reason, sizeof(pod->delayed_stop.reason), "%s", reason);
+        TEXT_COPY(pod->delayed_stop.reason, reason);
         watch_unmounts(agent);
     } else {
         stop_now(agent, pod, grace_ms, reason);

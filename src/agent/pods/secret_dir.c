@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/sysinfo.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "os/space.h"
@@ -39,11 +40,10 @@ static int mount_tmpfs(const char *run_dir, struct error *error)
         sysinfo(&info) == 0 ? (uint64_t)info.totalram * info.mem_unit / MEMORY_SHARE : 0;
     if (size_bytes < SIZE_BYTES_MIN)
         size_bytes = SIZE_BYTES_MIN;
-    (void)snprintf(path, sizeof(path), "%s/" SECRET_DIR_NAME, run_dir);
+    TEXT_FORMAT(path, "%s/" SECRET_DIR_NAME, run_dir);
     /* Swapping would put Secrets on disk. Kernels before 6.4 do not support noswap. */
     for (int i = 0; i < 2; i++) {
-        (void)snprintf(options, sizeof(options), "mode=0700,size=%" PRIu64 "%s", size_bytes,
-                       i == 0 ? ",noswap" : "");
+        TEXT_FORMAT(options, "mode=0700,size=%" PRIu64 "%s", size_bytes, i == 0 ? ",noswap" : "");
         if (mount("shoal-secrets", path, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0)
             return 0;
     }
@@ -56,17 +56,17 @@ int secret_dir_open(const char *run_dir, struct error *error)
     if (run_fd < 0)
         return error_set_errno(error, errno, "%s", run_dir);
     if (mkdirat(run_fd, SECRET_DIR_NAME, 0700) < 0 && errno != EEXIST)
-        (void)error_set_errno(error, errno, "%s/" SECRET_DIR_NAME, run_dir);
+        error_set_errno(error, errno, "%s/" SECRET_DIR_NAME, run_dir);
     else if (is_mounted(run_fd) || mount_tmpfs(run_dir, error) == 0)
         fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    (void)close(run_fd);
+    close(run_fd);
     return fd;
 }
 
 void secret_dir_remove(const char *run_dir)
 {
     char path[4096];
-    (void)snprintf(path, sizeof(path), "%s/" SECRET_DIR_NAME, run_dir);
+    TEXT_FORMAT(path, "%s/" SECRET_DIR_NAME, run_dir);
     /* Fails with EINVAL if it was never mounted. */
     (void)umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW);
     (void)rmdir(path);
@@ -84,7 +84,7 @@ static uint64_t measure_secrets(int dir_fd, const char *name)
 uint64_t secret_dir_usage(const char *run_dir, const char *pod_id)
 {
     char path[4096];
-    (void)snprintf(path, sizeof(path), "%s/" SECRET_DIR_NAME, run_dir);
+    TEXT_FORMAT(path, "%s/" SECRET_DIR_NAME, run_dir);
     fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     return fd < 0 ? 0 : measure_secrets(fd, pod_id);
 }
@@ -93,7 +93,6 @@ uint64_t secret_dir_usage(const char *run_dir, const char *pod_id)
 static int add_secret_file(void *context, const struct model_file *file, struct error *error)
 {
     const uint64_t page_bytes = (uint64_t)getpagesize();
-    (void)error;
     *(uint64_t *)context +=
         SECRET_INODE_BYTES + (file->data.size_bytes + page_bytes - 1) / page_bytes * page_bytes;
     return 0;

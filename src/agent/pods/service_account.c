@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "listeners/api_port.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
@@ -56,7 +57,7 @@ static void add_volume(struct podspec *podspec)
     };
     char name[64] = VOLUME_NAME;
     for (size_t suffix = 1; model_pod_volume(&podspec->spec, name) != NULL; suffix++)
-        (void)snprintf(name, sizeof(name), VOLUME_NAME "-%zu", suffix);
+        TEXT_FORMAT(name, VOLUME_NAME "-%zu", suffix);
     const struct model_volume volume = {.name = podspec_strdup(podspec, name),
                                         .kind = MODEL_VOLUME_FILES,
                                         .read_only = true,
@@ -98,7 +99,7 @@ static void remember_token(struct agent_pod *pod, const char *name, const char *
         return;
     if (pod->tokens == NULL)
         pod->tokens = json_object();
-    (void)json_object_set_new(pod->tokens, name, json_string(token));
+    json_object_set_new(pod->tokens, name, json_string(token));
 }
 
 /* The issue time is rounded down, so that the token rarely changes. */
@@ -127,12 +128,12 @@ json_t *service_account_token(struct agent *agent, const struct model_pod *spec,
                                         .issued_wall_s = issued_wall_s,
                                         .expires_wall_s = issued_wall_s + ttl_s};
     if (account == NULL && strcmp(spec->fields.service_account_name, "default") != 0) {
-        (void)error_set(error, ERROR_NOT_FOUND, "serviceaccount \"%s\" not found",
-                        spec->fields.service_account_name);
+        error_set(error, ERROR_NOT_FOUND, "serviceaccount \"%s\" not found",
+                  spec->fields.service_account_name);
         return NULL;
     }
     if (!token_issue(agent->api, &claims, json_text(previous), &text)) {
-        (void)error_set(error, ERROR_UNAVAILABLE, TOKEN_NO_KEY);
+        error_set(error, ERROR_UNAVAILABLE, TOKEN_NO_KEY);
         return NULL;
     }
     remember_token(pod, buf_text(&name), buf_text(&text));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 
 struct links {
     struct podspec *podspec;
@@ -21,7 +22,7 @@ static void put(struct links *links, const char *value, const char *format, ...)
     char name[2 * MODEL_NAME_CHARS_MAX];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(name, sizeof(name), format, arguments);
+    vsnprintf(name, sizeof(name), format, arguments);
     va_end(arguments);
     if (links->count == RUNTIME_SERVICE_LINKS_MAX)
         return;
@@ -37,12 +38,11 @@ static void put_port(struct links *links, const struct service *service, const c
 {
     char url[64], number[8], protocol[8];
     const char *name = service->name;
-    (void)snprintf(number, sizeof(number), "%u", port->port);
-    (void)snprintf(protocol, sizeof(protocol), "%s",
-                   port->protocol == MODEL_PROTOCOL_UDP    ? "udp"
-                   : port->protocol == MODEL_PROTOCOL_SCTP ? "sctp"
-                                                           : "tcp");
-    (void)snprintf(url, sizeof(url), "%s://%s:%s", protocol, ip, number);
+    TEXT_FORMAT(number, "%u", port->port);
+    TEXT_COPY(protocol, port->protocol == MODEL_PROTOCOL_UDP    ? "udp"
+                        : port->protocol == MODEL_PROTOCOL_SCTP ? "sctp"
+                                                                : "tcp");
+    TEXT_FORMAT(url, "%s://%s:%s", protocol, ip, number);
     if (first)
         put(links, url, "%s_PORT", name);
     put(links, url, "%s_PORT_%s_%s", name, number, protocol);
@@ -57,15 +57,14 @@ static bool put_service(void *context, const struct service *service)
     char ip[16], number[8];
     if (service->cluster_ip == 0 || service->spec->ports_count == 0)
         return true;
-    (void)snprintf(ip, sizeof(ip), "%u.%u.%u.%u", service->cluster_ip >> 24,
-                   service->cluster_ip >> 16 & 255, service->cluster_ip >> 8 & 255,
-                   service->cluster_ip & 255);
-    (void)snprintf(number, sizeof(number), "%u", service->spec->ports[0].port);
+    TEXT_FORMAT(ip, "%u.%u.%u.%u", service->cluster_ip >> 24, service->cluster_ip >> 16 & 255,
+                service->cluster_ip >> 8 & 255, service->cluster_ip & 255);
+    TEXT_FORMAT(number, "%u", service->spec->ports[0].port);
     put(links, ip, "%s_SERVICE_HOST", service->name);
     put(links, number, "%s_SERVICE_PORT", service->name);
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         const struct model_service_port *port = &service->spec->ports[i];
-        (void)snprintf(number, sizeof(number), "%u", port->port);
+        TEXT_FORMAT(number, "%u", port->port);
         if (port->name[0] != '\0')
             put(links, number, "%s_SERVICE_PORT_%s", service->name, port->name);
         put_port(links, service, ip, port, i == 0);

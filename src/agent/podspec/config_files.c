@@ -12,6 +12,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 
@@ -25,7 +26,7 @@ int config_files_open_directory(int dir_fd, const char *name, struct error *erro
     if (mkdirat(dir_fd, name, 0755) == 0 || errno == EEXIST)
         fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
-        (void)error_set_errno(error, errno, "cannot create directory %s", name);
+        error_set_errno(error, errno, "cannot create directory %s", name);
     return fd;
 }
 
@@ -70,7 +71,7 @@ static int put_file(void *context, const struct model_file *file, struct error *
         MEM_AUTO char *part = mem_strndup(rest, (size_t)(slash - rest));
         int next_fd =
             part[0] != '\0' ? config_files_open_directory(dir_fd, part, error) : dup(dir_fd);
-        (void)close(dir_fd);
+        close(dir_fd);
         dir_fd = next_fd;
         result = next_fd < 0 ? -1 : 0;
     }
@@ -83,7 +84,6 @@ static int put_file(void *context, const struct model_file *file, struct error *
 static int add_to_hash(void *context, const struct model_file *file, struct error *error)
 {
     uint64_t *hash = context;
-    (void)error;
     *hash = hash64(file->path, strlen(file->path) + 1, *hash + file->mode);
     *hash = hash64(file->data.data, file->data.size_bytes, *hash);
     return 0;
@@ -164,9 +164,9 @@ static void link_names(int volume_fd, const char *generation)
             (void)unlinkat(volume_fd, entry->d_name, 0);
     }
     if (now != NULL)
-        (void)closedir(now);
+        closedir(now);
     if (before != NULL)
-        (void)closedir(before);
+        closedir(before);
 }
 
 int config_files_update(int volume_fd, const struct model_volume *volume,
@@ -177,7 +177,7 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
     char generation[32], current[32] = "";
     if (model_config_each_file(volume, pod, facts, add_to_hash, &hash, error) < 0)
         return -1;
-    (void)snprintf(generation, sizeof(generation), GENERATION, hash);
+    TEXT_FORMAT(generation, GENERATION, hash);
     ssize_t length = readlinkat(volume_fd, CONFIG_FILES_DATA_LINK, current, sizeof(current) - 1);
     if (length > 0 && strncmp(current, generation, sizeof(current)) == 0)
         return 0;

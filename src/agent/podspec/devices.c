@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"
@@ -82,9 +83,8 @@ static void read_huge_pages(struct devices *devices)
     char size[MODEL_QUANTITY_TEXT_BYTES_MAX];
     devices->huge_pages_count = runtime_host_huge_pages(pools);
     for (size_t i = 0; i < devices->huge_pages_count; i++) {
-        (void)snprintf(devices->huge_pages[i].name, sizeof(devices->huge_pages[i].name),
-                       MODEL_HUGE_PAGES_PREFIX "%s",
-                       model_quantity_format_whole(pools[i].page_bytes, size));
+        TEXT_FORMAT(devices->huge_pages[i].name, MODEL_HUGE_PAGES_PREFIX "%s",
+                    model_quantity_format_whole(pools[i].page_bytes, size));
         devices->huge_pages[i].count = saturate_u32(pools[i].bytes / pools[i].page_bytes);
     }
 }
@@ -249,7 +249,7 @@ static int add_plugin_edits(const struct agent *agent, struct podspec *podspec,
         &podspec->grants[request->container_index]->edits, error);
     if (result != 0)
         return result;
-    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    TEXT_FORMAT(wait->reason, "ContainerCreating");
     return error_set(error, ERROR_UNAVAILABLE, "waiting for the device plugin of %s",
                      request->kind->name);
 }
@@ -290,7 +290,7 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     if (needed == 0)
         return 0;
     if (!agent->devices->is_checked && agent->devices->table.gpus_count > 0) {
-        (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+        TEXT_FORMAT(wait->reason, "ContainerCreating");
         return error_set(error, ERROR_UNAVAILABLE, "waiting for the health check of the GPUs");
     }
     const struct held held = find_held(agent, podspec->id);
@@ -302,7 +302,7 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
                          "the pod needs %zu %s, but only %zu work on this node; see `shoal status`",
                          needed, kind->name, offered_count);
     if (needed > free_count && held.has_terminating)
-        (void)snprintf(wait->reason, sizeof(wait->reason), DEVICES_WAIT_REASON);
+        TEXT_FORMAT(wait->reason, DEVICES_WAIT_REASON);
     if (needed > free_count)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the pod needs %zu %s, but only %zu of %zu are free; the rest are held by "

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/vault.h"
+#include "base/text.h"
 #include "config_files.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
@@ -22,11 +23,11 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
     /* Fail instead of reporting a quarantined object as missing, which would delete the files of
      * optional volumes. */
     if (core_is_quarantined(agent->core, key)) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
+        error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
     }
     if (object == NULL) {
-        (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
+        error_set(error, ERROR_NOT_FOUND, "%s not found", key);
         return NULL;
     }
     json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -87,7 +88,7 @@ void pod_object_read(struct agent *agent, const struct podspec_place *place,
                      struct podspec *podspec)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, place->key);
+    TEXT_FORMAT(key, "%s/%s", model_kind_pod.plural, place->key);
     const struct store_object *object = core_get(agent->core, key);
     if (pod_object_of(agent, object, place->uid) == NULL)
         return;
@@ -124,7 +125,7 @@ struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[s
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return NULL;
-    (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, name);
+    TEXT_FORMAT(key, "%s/%s", model_kind_pod.plural, name);
     read_template(agent, assignment, key, &body);
     struct podspec *podspec =
         body.size_bytes > 0 ? podspec_new((struct bytes){body.data, body.size_bytes}, &ignored)
@@ -139,7 +140,7 @@ struct podspec *pod_object_describe(struct agent *agent, const struct runtime_po
     char name[MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     uint8_t uid[16];
     pod_id_parse(running->id, uid);
-    (void)snprintf(name, sizeof(name), "%s/%s", running->namespace_name, running->name);
+    TEXT_FORMAT(name, "%s/%s", running->namespace_name, running->name);
     return pod_object_describe_uid(agent, uid, name);
 }
 
@@ -150,8 +151,8 @@ const struct store_object *pod_object_find_standalone(struct agent *agent,
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL)
         return NULL;
-    (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", (int)assignment->workload_key.size_bytes,
-                   (const char *)assignment->workload_key.data);
+    snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", (int)assignment->workload_key.size_bytes,
+             (const char *)assignment->workload_key.data);
     const struct model_kind_info *kind = model_key_kind(key);
     const struct store_object *object =
         kind != NULL && kind->standalone ? core_get(agent->core, key) : NULL;

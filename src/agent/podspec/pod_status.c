@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "image/shared_digest.h"
 #include "podspec/pod_table.h"
@@ -129,7 +130,7 @@ static void explain(const struct runtime_container_status *from, char *message, 
 {
     const char *last = from->has_terminated ? from->last.message : "";
     bool both = from->message[0] != '\0' && last[0] != '\0';
-    (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
+    snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
 }
 
 /* Gets the digest of the pinned image. */
@@ -152,10 +153,9 @@ void pod_status_prepend_message(struct pod_status *report, const struct core_pod
         struct wire_container_status *container = &report->containers[i];
         if (container->init || container->state != WIRE_CONTAINER_STATE_TERMINATED)
             continue;
-        (void)snprintf(report->message, sizeof(report->message), "%s%.*s%.*s", line,
-                       (int)container->message.size_bytes, (const char *)container->message.data,
-                       (int)container->message_rest.size_bytes,
-                       (const char *)container->message_rest.data);
+        TEXT_FORMAT(report->message, "%s%.*s%.*s", line, (int)container->message.size_bytes,
+                    (const char *)container->message.data, (int)container->message_rest.size_bytes,
+                    (const char *)container->message_rest.data);
         container->message = utf8_prefix(report->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
         container->message_rest = utf8_prefix(report->message + container->message.size_bytes,
                                               WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);

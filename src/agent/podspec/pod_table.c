@@ -92,12 +92,12 @@ void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_N
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(uid, id);
-    (void)snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
+    snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
 }
 
 void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(uid, id);
-    (void)snprintf(name, PIN_NAME_BYTES, "%s-volume-%zu", id, index);
+    snprintf(name, PIN_NAME_BYTES, "%s-volume-%zu", id, index);
 }

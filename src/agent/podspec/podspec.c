@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/kind.h"
 #include "model/pod/finish_requests.h"
@@ -116,8 +117,7 @@ static const char *domain_of(struct podspec *podspec)
     char text[2 * MODEL_NAME_CHARS_MAX];
     if (spec->fields.subdomain[0] == '\0')
         return NULL;
-    (void)snprintf(text, sizeof(text), "%s.%s.svc." CLUSTER_DOMAIN, spec->fields.subdomain,
-                   spec->namespace_name);
+    TEXT_FORMAT(text, "%s.%s.svc." CLUSTER_DOMAIN, spec->fields.subdomain, spec->namespace_name);
     return podspec_strdup(podspec, text);
 }
 

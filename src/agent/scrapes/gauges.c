@@ -63,8 +63,8 @@ static const char *take_labels(const char *at, json_t *labels)
         if (*at == '\0')
             return NULL;
         if (labels != NULL)
-            (void)json_object_setn_new_nocheck(labels, name, name_bytes,
-                                               json_stringn_nocheck(value, (size_t)(at - value)));
+            json_object_setn_new_nocheck(labels, name, name_bytes,
+                                         json_stringn_nocheck(value, (size_t)(at - value)));
         at = skip_blanks(at + 1);
         at += *at == ',';
     }

@@ -46,7 +46,6 @@ static void parse_scrape(struct bytes setup, struct tcp_response *input, void *r
 
 static int serve_scrapes(struct worker_task *task, struct error *error)
 {
-    (void)error;
     tcp_parser_serve(task, parse_scrape);
 }
 

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
@@ -58,7 +59,6 @@ static void on_scraped(void *user, enum tcp_outcome outcome, const void *parsed,
     struct scrape *scrape = user;
     struct scrapes *scrapes = scrape->scrapes;
     const struct scrape_reply *reply = parsed;
-    (void)message;
     for (size_t i = 0; outcome == TCP_QUERY_DONE && i < scrape->gauges.count; i++) {
         if (reply->values_milli[i] > GAUGES_VALUE_MILLI_MAX)
             continue;
@@ -81,8 +81,7 @@ static bool send_request(struct scrape *scrape, const char *namespace_name, uint
     buf_auto_t request = BUF_INIT, setup = BUF_INIT;
     json_auto_t *identifiers = json_array();
     for (size_t i = 0; i < scrape->gauges.count; i++)
-        (void)json_array_append_new(identifiers,
-                                    slice_parse(scrape->gauges.items[i].identifier->json));
+        json_array_append_new(identifiers, slice_parse(scrape->gauges.items[i].identifier->json));
     model_json_write(identifiers, &setup);
     http1_request_begin(&request, "GET", NULL, "%s", path);
     buf_printf(&request,
@@ -136,12 +135,12 @@ static struct podspec *describe(struct agent *agent, const uint8_t pod_uid[stati
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (pod == NULL)
         return NULL;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)pod->workload_key.size_bytes,
-                   (const char *)pod->workload_key.data);
+    TEXT_FORMAT(text, "%.*s", (int)pod->workload_key.size_bytes,
+                (const char *)pod->workload_key.data);
     if (!model_key_parse(text, ret_workload))
         return NULL;
-    (void)snprintf(text, sizeof(text), "%s/%.*s", ret_workload->namespace_name,
-                   (int)pod->pod_name.size_bytes, (const char *)pod->pod_name.data);
+    TEXT_FORMAT(text, "%s/%.*s", ret_workload->namespace_name, (int)pod->pod_name.size_bytes,
+                (const char *)pod->pod_name.data);
     return pod_object_describe_uid(agent, pod_uid, text);
 }
 
@@ -220,7 +219,7 @@ void scrapes_start(struct agent *agent)
     scrapes->parsers = tcp_parsers_new(agent->loop, &scrape_worker, sizeof(struct scrape_reply));
     agent->scrapes = scrapes;
     ASSERT(uv_timer_init(agent->loop, &scrapes->tick) == 0);
-    (void)uv_timer_start(&scrapes->tick, on_tick, TICK_MS, TICK_MS);
+    uv_timer_start(&scrapes->tick, on_tick, TICK_MS, TICK_MS);
     core_each_scrape(agent->core, add_gauge, scrapes);
 }
 

@@ -94,7 +94,7 @@ void usage_open(struct agent *agent)
 {
     agent->usage_boot_ms = agent_now().boot_ms;
     agent_timer_init(agent, &agent->usage_timer);
-    (void)uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
+    uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
 }
 
 static void host_usage_each(void *context, void (*each)(void *user, const struct pod_usage *usage),
@@ -147,11 +147,11 @@ static json_t *host_usage_gpus(void *context, const char *pod_id, const char *co
              (found == NULL ||
               !device_nodes_contain(found->devices, found->devices_count, &gpu->node))))
             continue;
-        (void)json_array_append_new(
-            gpus, json_pack("{s:s, s:s, s:o*, s:o*, s:o*}", "id", gpu->bus, "model", gpu->model,
-                            "utilizationPercent", measured(gpu->utilization_percent),
-                            "memoryUsedBytes", measured(gpu->memory_used_bytes), "memoryTotalBytes",
-                            measured(gpu->memory_total_bytes)));
+        json_array_append_new(gpus, json_pack("{s:s, s:s, s:o*, s:o*, s:o*}", "id", gpu->bus,
+                                              "model", gpu->model, "utilizationPercent",
+                                              measured(gpu->utilization_percent), "memoryUsedBytes",
+                                              measured(gpu->memory_used_bytes), "memoryTotalBytes",
+                                              measured(gpu->memory_total_bytes)));
     }
     return gpus;
 }

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/object/volume.h"
 #include "os/file.h"
 #include "repository/repository.h"
@@ -94,8 +95,7 @@ static int add(struct session *session, const struct capture *capture, struct er
     const struct repository_snapshot *last =
         snapshots->count > 0 ? &snapshots->items[snapshots->count - 1] : NULL;
     char tag[40];
-    (void)snprintf(tag, sizeof(tag), SEQUENCE "=%" PRIu64,
-                   last != NULL ? sequence_of(last) + 1 : 1);
+    TEXT_FORMAT(tag, SEQUENCE "=%" PRIu64, last != NULL ? sequence_of(last) + 1 : 1);
     const struct repository_source source = {.name = SOURCE, .fd = capture->tree.fd};
     const struct repository_backup_options options = {.sources = &source,
                                                       .sources_count = 1,
@@ -113,11 +113,11 @@ static int write_list(const struct session *session, struct error *error)
     json_auto_t *list = json_array();
     for (size_t i = 0; i < session->snapshots.count; i++) {
         const struct repository_snapshot *snapshot = &session->snapshots.items[i];
-        (void)json_array_append_new(list, json_pack("{s:s#, s:I, s:I, s:I}", "id", snapshot->id,
-                                                    MODEL_SNAPSHOT_ID_CHARS, "timeMs",
-                                                    (json_int_t)snapshot->time_ms, "sizeBytes",
-                                                    (json_int_t)snapshot->size_bytes, "addedBytes",
-                                                    (json_int_t)snapshot->added_bytes));
+        json_array_append_new(list, json_pack("{s:s#, s:I, s:I, s:I}", "id", snapshot->id,
+                                              MODEL_SNAPSHOT_ID_CHARS, "timeMs",
+                                              (json_int_t)snapshot->time_ms, "sizeBytes",
+                                              (json_int_t)snapshot->size_bytes, "addedBytes",
+                                              (json_int_t)snapshot->added_bytes));
     }
     MEM_AUTO char *text = json_dumps(list, JSON_COMPACT);
     return volume_snapshots_write_list(session->store->data_dir, session->store->volume,
@@ -198,7 +198,7 @@ static const char *find_id(const struct session *session, const char *id, struct
     for (size_t i = session->snapshots.count; i > 0; i--)
         if (strncmp(session->snapshots.items[i - 1].id, id, strlen(id)) == 0)
             return session->snapshots.items[i - 1].id;
-    (void)error_set(error, ERROR_NOT_FOUND, "no such snapshot");
+    error_set(error, ERROR_NOT_FOUND, "no such snapshot");
     return NULL;
 }
 
@@ -228,8 +228,8 @@ int snapshot_store_restore(const struct snapshot_store *store, const char *id, c
     const char *full_id =
         session_open(&session, false, error) == 0 ? find_id(&session, id, error) : NULL;
     if (full_id == NULL && error->code == ERROR_NOT_FOUND)
-        (void)error_set(error, ERROR_NOT_FOUND,
-                        "the source has no snapshot %s; `shoal volume snapshots` lists them", id);
+        error_set(error, ERROR_NOT_FOUND,
+                  "the source has no snapshot %s; `shoal volume snapshots` lists them", id);
     bool restored = full_id != NULL && extract(&session, full_id, staging_id, sizing, error) == 0 &&
                     volume_capture_accept(store->data_dir, staging_id, name, about, error) == 0;
     (void)volume_capture_remove(store->data_dir, staging_id, &ignored);

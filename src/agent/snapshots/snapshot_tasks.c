@@ -21,7 +21,7 @@ void snapshot_task_submit(struct agent *agent, struct snapshot_task *task)
     task->is_running = false;
     task->error = ERROR_INIT;
     TAILQ_INSERT_TAIL(&agent->snapshots->tasks, task, in_snapshots);
-    (void)uv_timer_start(&agent->snapshots->tasks_timer, on_timer, 0, 0);
+    uv_timer_start(&agent->snapshots->tasks_timer, on_timer, 0, 0);
 }
 
 static void run(void *context)
@@ -71,7 +71,7 @@ void snapshot_tasks_advance(struct agent *agent)
         if (task->is_running)
             continue;
         if (agent->closing) {
-            (void)error_set(&task->error, ERROR_UNAVAILABLE, "the agent is stopping");
+            error_set(&task->error, ERROR_UNAVAILABLE, "the agent is stopping");
             end(task);
         } else if (may_run(agent->snapshots, task)) {
             /* A restore must wait for the removal of old captures, since it is staged among them.
@@ -79,7 +79,7 @@ void snapshot_tasks_advance(struct agent *agent)
             task->is_running =
                 captures_are_open(agent) && jobs_start(agent->jobs, run, on_ended, task);
             if (!task->is_running)
-                (void)uv_timer_start(&agent->snapshots->tasks_timer, on_timer, RETRY_MS, 0);
+                uv_timer_start(&agent->snapshots->tasks_timer, on_timer, RETRY_MS, 0);
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/backoff.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "shoal/volume_replicas.h"
 #include "snapshots_internal.h"
@@ -149,9 +150,8 @@ static struct schedule *schedule_of(struct agent *agent, const struct bound_pvc 
                                            .run = store_capture,
                                            .ended = on_stored,
                                            .context = schedule}};
-    (void)snprintf(schedule->claim_key, sizeof(schedule->claim_key), "%s", bound->claim.key);
-    (void)snprintf(schedule->task.volume, sizeof(schedule->task.volume), "%s",
-                   bound->binding.volume);
+    TEXT_COPY(schedule->claim_key, bound->claim.key);
+    TEXT_COPY(schedule->task.volume, bound->binding.volume);
     LIST_INSERT_HEAD(&agent->snapshots->schedules, schedule, in_snapshots);
     return schedule;
 }
@@ -203,7 +203,7 @@ static bool scan_bindings(struct agent *agent)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX], node[17];
     struct bound_pvc bound;
     size_t count = 0;
-    (void)snprintf(node, sizeof(node), "%016llx", (unsigned long long)agent->identity.id);
+    TEXT_FORMAT(node, "%016llx", (unsigned long long)agent->identity.id);
     memcpy(after, agent->snapshots->scan_last, sizeof(after));
     CORE_OBJECTS_FOREACH (object, agent->core,
                           model_key_prefix(&model_kind_volumebinding, NULL, prefix),
@@ -213,7 +213,7 @@ static bool scan_bindings(struct agent *agent)
         if (pvc_of_binding(agent, object, &bound) && bound.binding.node == agent->identity.id &&
             !bound.binding.is_external)
             examine(agent, &bound);
-        (void)snprintf(agent->snapshots->scan_last, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
+        snprintf(agent->snapshots->scan_last, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
         if (++count == SCAN_BATCH)
             return true;
     }
@@ -250,7 +250,7 @@ static void on_scan_timer(uv_timer_t *timer)
     const bool has_more = core_synced(agent->core) && scan_bindings(agent);
     if (core_synced(agent->core) && !has_more)
         end_scan(agent);
-    (void)uv_timer_start(timer, on_scan_timer, has_more ? 1 : SCAN_MS, 0);
+    uv_timer_start(timer, on_scan_timer, has_more ? 1 : SCAN_MS, 0);
 }
 
 /* ---- Startup and shutdown */
@@ -265,7 +265,7 @@ void snapshots_init(struct agent *agent)
 
 void snapshots_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->snapshots->scan_timer, on_scan_timer, SCAN_MS, 0);
+    uv_timer_start(&agent->snapshots->scan_timer, on_scan_timer, SCAN_MS, 0);
 }
 
 void snapshots_close(struct agent *agent)

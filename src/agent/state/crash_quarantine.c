@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "crashes.h"
 #include "model/kind.h"
 #include "state_internal.h"
@@ -36,8 +37,8 @@ bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16])
     char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod_uid);
     if (assignment != NULL)
-        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
-                       (const char *)assignment->workload_key.data);
+        TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
+                    (const char *)assignment->workload_key.data);
     core_enter(agent->core, key);
     return !core_is_quarantined(agent->core, key);
 }

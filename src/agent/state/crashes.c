@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/thread.h"
 
 #define FILE_NAME "crashes"
@@ -134,7 +135,6 @@ static void record_stall(void)
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
     static const char what[] = "shoal: the agent crashed while processing ";
-    (void)context;
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
     if (counts && gettid() == crashes.loop_tid)
@@ -143,7 +143,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
         record(worker_subject, NULL, what);
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         if (fatal_signals[i] == number)
-            (void)sigaction(number, &crashes.previous[i], NULL);
+            sigaction(number, &crashes.previous[i], NULL);
     /* A fault other than SIGTRAP recurs by itself when the handler returns. */
     if (!is_fault || number == SIGTRAP)
         (void)raise(number);
@@ -164,12 +164,12 @@ static uint64_t loop_cpu_ms(void)
 static char thread_state(const char *tid)
 {
     char text[256];
-    (void)snprintf(text, sizeof(text), "/proc/self/task/%.20s/stat", tid);
+    TEXT_FORMAT(text, "/proc/self/task/%.20s/stat", tid);
     int fd = open(text, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return '?';
     ssize_t size_bytes = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
+    close(fd);
     text[size_bytes > 0 ? size_bytes : 0] = '\0';
     const char *name_end = strrchr(text, ')');
     return name_end != NULL && name_end[1] == ' ' ? name_end[2] : (char)'?';
@@ -182,7 +182,7 @@ static bool other_thread_works(void)
     _Alignas(struct dirent64) char entries[2048];
     char self[24];
     bool works = false;
-    (void)snprintf(self, sizeof(self), "%d", (int)gettid());
+    TEXT_FORMAT(self, "%d", (int)gettid());
     int fd = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return false;
@@ -196,7 +196,7 @@ static bool other_thread_works(void)
                     strchr("RD", thread_state(name)) != NULL;
             at += entry_bytes;
         }
-    (void)close(fd);
+    close(fd);
     return works;
 }
 
@@ -205,7 +205,7 @@ static bool other_thread_works(void)
 static bool loop_is_blocked(void)
 {
     char tid[24];
-    (void)snprintf(tid, sizeof(tid), "%d", (int)crashes.loop_tid);
+    TEXT_FORMAT(tid, "%d", (int)crashes.loop_tid);
     return thread_state(tid) == 'S' && !other_thread_works();
 }
 
@@ -245,7 +245,6 @@ static void *watch(void *unused)
 {
     const struct crashes_limits *limits = &crashes.limits;
     struct watched_span visit = {.number = 0}, iteration = {.number = 0};
-    (void)unused;
     uv_mutex_lock(&crashes.lock);
     while (!crashes.closing) {
         (void)uv_cond_timedwait(&crashes.woken, &crashes.lock,
@@ -255,7 +254,7 @@ static void *watch(void *unused)
             span_hangs(&iteration, crashes.is_pinging ? crashes.pongs_count + 1 : 0,
                        limits->iteration_busy_checks);
         if (crashes.is_pinging)
-            (void)uv_async_send(&crashes.ping);
+            uv_async_send(&crashes.ping);
         if (!visit_hangs && !iteration_hangs)
             continue;
         /* A sleep within an object is that object's, even if the iteration began earlier. */
@@ -271,7 +270,6 @@ static void *watch(void *unused)
 
 static void on_watchdog_ping(uv_async_t *ping)
 {
-    (void)ping;
     crashes.pongs_count++;
 }
 
@@ -285,13 +283,13 @@ static void set_pinging(bool is_pinging)
 void crashes_run_loop(uv_loop_t *loop)
 {
     if (crashes.trail == NULL) {
-        (void)uv_run(loop, UV_RUN_DEFAULT);
+        uv_run(loop, UV_RUN_DEFAULT);
         return;
     }
     ASSERT(uv_async_init(loop, &crashes.ping, on_watchdog_ping) == 0);
     uv_unref((uv_handle_t *)&crashes.ping);
     set_pinging(true);
-    (void)uv_run(loop, UV_RUN_DEFAULT);
+    uv_run(loop, UV_RUN_DEFAULT);
     set_pinging(false);
     uv_close((uv_handle_t *)&crashes.ping, NULL);
 }
@@ -309,7 +307,7 @@ static int load(const char *data_dir, struct error *error)
 {
     char path[PATH_MAX];
     struct table *table = &crashes.table;
-    (void)snprintf(path, sizeof(path), "%s/" FILE_NAME, data_dir);
+    TEXT_FORMAT(path, "%s/" FILE_NAME, data_dir);
     crashes.fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (crashes.fd < 0)
         return error_set_errno(error, errno, "cannot open %s", path);
@@ -321,8 +319,8 @@ static int load(const char *data_dir, struct error *error)
     errno = ENOSPC; /* A short write does not set errno, so default to ENOSPC. */
     if (save())
         return 0;
-    (void)error_set_errno(error, errno, "cannot write %s", path);
-    (void)close(crashes.fd);
+    error_set_errno(error, errno, "cannot write %s", path);
+    close(crashes.fd);
     return -1;
 }
 
@@ -369,13 +367,13 @@ void crashes_close(void)
     crashes.closing = true;
     uv_cond_signal(&crashes.woken);
     uv_mutex_unlock(&crashes.lock);
-    (void)pthread_join(crashes.watchdog, NULL);
+    pthread_join(crashes.watchdog, NULL);
     uv_cond_destroy(&crashes.woken);
     uv_mutex_destroy(&crashes.lock);
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
-        (void)sigaction(fatal_signals[i], &crashes.previous[i], NULL);
+        sigaction(fatal_signals[i], &crashes.previous[i], NULL);
     stack_remove(&crashes.stack, &crashes.previous_stack);
-    (void)close(crashes.fd);
+    close(crashes.fd);
     crashes.trail = NULL;
 }
 
@@ -412,15 +410,15 @@ void crashes_run(const struct trail_subject *subject, void (*run)(void *context)
 {
     stack_t stack, previous_stack;
     sigset_t fatal, previous_mask;
-    (void)sigemptyset(&fatal);
+    sigemptyset(&fatal);
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
-        (void)sigaddset(&fatal, fatal_signals[i]);
-    (void)pthread_sigmask(SIG_UNBLOCK, &fatal,
-                          &previous_mask); /* A blocked signal would bypass the handler. */
+        sigaddset(&fatal, fatal_signals[i]);
+    pthread_sigmask(SIG_UNBLOCK, &fatal,
+                    &previous_mask); /* A blocked signal would bypass the handler. */
     stack_install(&stack, &previous_stack);
     worker_subject = subject->key[0] != '\0' ? subject : NULL;
     run(context);
     worker_subject = NULL;
     stack_remove(&stack, &previous_stack);
-    (void)pthread_sigmask(SIG_SETMASK, &previous_mask, NULL);
+    pthread_sigmask(SIG_SETMASK, &previous_mask, NULL);
 }

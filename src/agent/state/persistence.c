@@ -8,6 +8,7 @@
 #include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "crash_quarantine.h"
 #include "keys/key_ring_file.h"
 #include "keys/keys.h"
@@ -87,7 +88,7 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
     if (now_s > UINT32_MAX * UINT64_C(2)) /* Ignore a clock that is before 1970 or after 2242. */
         now_s = 0;
     agent->generation = last + 1 > now_s ? last + 1 : now_s;
-    (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
+    TEXT_FORMAT(text, "%" PRIu64, agent->generation);
     disk_batch_put(batch, DISK_META, bytes_of_string("generation"), bytes_of_string(text));
     return 0;
 }
@@ -208,7 +209,7 @@ static void commit_within(struct agent *agent, uint64_t delay_ms)
     if (delay_ms == 0 || agent->closing)
         agent->state->filling_urgent = true;
     else if (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms)
-        (void)uv_timer_start(timer, on_gathered, delay_ms, 0);
+        uv_timer_start(timer, on_gathered, delay_ms, 0);
 }
 
 void state_persist(struct agent *agent, const struct effect *effect)
@@ -294,7 +295,7 @@ static void commit_failed(struct agent *agent)
         return;
     uint64_t delay_ms =
         COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->state->writing) / RETRY_BYTES);
-    (void)uv_timer_start(&agent->state->commit_retry, on_commit_retry, delay_ms, 0);
+    uv_timer_start(&agent->state->commit_retry, on_commit_retry, delay_ms, 0);
 }
 
 static void commit_done(void *context)
@@ -336,11 +337,11 @@ void state_commit(struct agent *agent)
         if (core_awaits_verdicts(agent->core))
             commit_within(agent, COMMIT_DELAY_MS);
         else /* The timer runs after all input that is ready, which may hold more writes. */
-            (void)uv_timer_start(&agent->state->commit_gather, on_gathered, 0, 0);
+            uv_timer_start(&agent->state->commit_gather, on_gathered, 0, 0);
         return;
     }
     agent->state->filling_urgent = false;
-    (void)uv_timer_stop(&agent->state->commit_gather);
+    uv_timer_stop(&agent->state->commit_gather);
     struct disk_batch *batch = agent->state->filling;
     struct buf ring = agent->state->filling_ring;
     agent->state->filling = agent->state->writing;

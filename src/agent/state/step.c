@@ -10,6 +10,7 @@
 #include "api/api.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "json_pool.h"
 #include "keys/keys.h"
 #include "model/kind.h"
@@ -127,8 +128,7 @@ static void notify(struct agent *agent, const struct effect *effect)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     if (effect->table == EFFECT_TABLE_OBJECT)
-        (void)snprintf(key, sizeof(key), "%.*s", (int)effect->key.size_bytes,
-                       (const char *)effect->key.data);
+        TEXT_FORMAT(key, "%.*s", (int)effect->key.size_bytes, (const char *)effect->key.data);
     core_enter(agent->core, key);
     uint64_t node = core_ban_node(key);
     if (node != 0 && core_is_banned(agent->core, node))
@@ -208,7 +208,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
             api_record_event(agent->api, effect);
         return;
     case EFFECT_FATAL:
-        (void)error_set(&agent->fatal, ERROR_CONFLICT, "%s", (const char *)effect->text.data);
+        error_set(&agent->fatal, ERROR_CONFLICT, "%s", (const char *)effect->text.data);
         agent->displaced = core_is_displaced(agent->core);
         agent_stop(agent);
         return;
@@ -242,7 +242,7 @@ static void trim_heap(struct agent *agent)
     agent->stepper->passed_bytes = 0;
     agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
     (void)json_pool_drain();
-    (void)malloc_trim(0);
+    malloc_trim(0);
 }
 
 /* How long busy loop iterations can postpone the controllers. */
@@ -254,7 +254,7 @@ static void on_core_timer(uv_timer_t *timer)
     agent_step(agent, &(struct event){.kind = EVENT_TIMER});
     /* Delay the timer by 1 ms, or libuv would rerun it before polling and starve the sockets. */
     if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
-        (void)uv_timer_start(timer, on_core_timer, 1, 0);
+        uv_timer_start(timer, on_core_timer, 1, 0);
     trim_heap(agent);
 }
 
@@ -277,12 +277,12 @@ static void arm(struct agent *agent)
     if (agent->stepper->control_paused_boot_ms != 0)
         deadline_boot_ms = now_boot_ms;
     if (deadline_boot_ms == BOOT_MS_NEVER) {
-        (void)uv_timer_stop(&agent->stepper->timer);
+        uv_timer_stop(&agent->stepper->timer);
         return;
     }
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&agent->stepper->timer, on_core_timer,
-                         deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
+    uv_timer_start(&agent->stepper->timer, on_core_timer,
+                   deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
 }
 
 /* Returns true if the core has this problem, or will have it after the deferred events. */

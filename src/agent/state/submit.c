@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "disk/disk.h"
 #include "state/persistence.h"
 #include "state/step.h"
@@ -32,13 +33,12 @@ static bool cannot_store(const struct agent *agent, const struct core_request *r
 {
     const struct error *disk_error = state_error(agent);
     if (disk_error->code != ERROR_NONE)
-        (void)error_set(error, disk_error->code,
-                        "this node cannot store data: %.900s; try another node",
-                        disk_error->message);
+        error_set(error, disk_error->code, "this node cannot store data: %.900s; try another node",
+                  disk_error->message);
     else if (disk_is_low(agent->disk) && request->verb != CORE_DELETE)
-        (void)error_set(error, ERROR_NO_SPACE,
-                        "the disk of node %s is full and accepts only deletions; try another node",
-                        agent->name);
+        error_set(error, ERROR_NO_SPACE,
+                  "the disk of node %s is full and accepts only deletions; try another node",
+                  agent->name);
     return error->code != ERROR_NONE;
 }
 
@@ -131,9 +131,8 @@ void submits_free(struct agent *agent)
 void host_disk_failed(struct agent *agent, const struct error *disk_error)
 {
     char message[ERROR_MESSAGE_BYTES_MAX];
-    (void)snprintf(message, sizeof(message),
-                   "this node could not store the write, but other nodes may have it: %.900s",
-                   disk_error->message);
+    TEXT_FORMAT(message, "this node could not store the write, but other nodes may have it: %.900s",
+                disk_error->message);
     for (struct pending_submit **link = &agent->submits->pending; *link != NULL;) {
         if ((*link)->waits_for_disk)
             queue_reply(agent, link, disk_error->code, message, (struct bytes){.data = NULL});

@@ -30,7 +30,6 @@ static bool note_used_object(void *usage, struct bytes key, struct bytes value)
 
 static bool note_used_volume(void *usage, const char *name, struct bytes about)
 {
-    (void)about;
     buf_clear(usage);
     buf_printf(usage, "the volume %s", name);
     return false;
@@ -39,7 +38,6 @@ static bool note_used_volume(void *usage, const char *name, struct bytes about)
 static void note_discarded_volume(void *usage, const char *name, uint64_t since_s,
                                   struct bytes about)
 {
-    (void)since_s;
     (void)note_used_volume(usage, name, about);
 }
 

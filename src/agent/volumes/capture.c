@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture_hooks.h"
 #include "capture_internal.h"
 #include "capture_report.h"
@@ -36,7 +37,7 @@ static void schedule(struct captures *captures, uint64_t delay_ms)
     if (uv_is_closing((uv_handle_t *)timer))
         return;
     if (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms)
-        (void)uv_timer_start(timer, on_timer, delay_ms, 0);
+        uv_timer_start(timer, on_timer, delay_ms, 0);
 }
 
 /* ---- Holds */
@@ -63,8 +64,7 @@ struct capture_hold *capture_acquire(struct agent *agent, const struct capture_r
         .on_revoked = request->on_revoked,
         .done = done,
         .user = user};
-    (void)snprintf(hold->source.claim_key, sizeof(hold->source.claim_key), "%s",
-                   request->claim_key);
+    TEXT_COPY(hold->source.claim_key, request->claim_key);
     TAILQ_INSERT_TAIL(&hold->captures->holds, hold, in_captures);
     if (hold->is_exclusive)
         gather_exclusive(hold->captures, hold->source.claim_key);
@@ -110,8 +110,8 @@ static void decide(struct captures *captures, struct capture_hold *hold)
 {
     const struct agent *agent = captures->agent;
     if (agent->closing || agent->options->safe_mode)
-        (void)error_set(&hold->error, ERROR_UNAVAILABLE, "the agent on node %s is %s", agent->name,
-                        agent->closing ? "stopping" : "in safe mode");
+        error_set(&hold->error, ERROR_UNAVAILABLE, "the agent on node %s is %s", agent->name,
+                  agent->closing ? "stopping" : "in safe mode");
     else if (volume_is_sealed(agent, hold->source.claim_key) ||
              conversions_block_captures(agent, hold->source.claim_key))
         hold->start_boot_ms = agent_now().boot_ms + REVIEW_SEALED_MS;
@@ -278,8 +278,8 @@ static void start_round(struct captures *captures, const struct capture_hold *ho
     LIST_INSERT_HEAD(&captures->rounds, round, in_captures);
     if (jobs_start(captures->agent->jobs, capture_round_run, on_round_ended, round))
         return;
-    (void)error_set(&round->error, ERROR_UNAVAILABLE, "node %s cannot start a thread",
-                    captures->agent->name);
+    error_set(&round->error, ERROR_UNAVAILABLE, "node %s cannot start a thread",
+              captures->agent->name);
     on_round_ended(round);
 }
 
@@ -382,7 +382,7 @@ void captures_close(struct agent *agent)
         if (tree->source.filesystem_id != 0)
             atomic_store(&tree->capture.is_revoked, true);
     while (!LIST_EMPTY(&captures->rounds) || captures->is_resuming)
-        (void)uv_run(agent->loop, UV_RUN_ONCE);
+        uv_run(agent->loop, UV_RUN_ONCE);
     answer_holds(captures);
 }
 

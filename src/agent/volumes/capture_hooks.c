@@ -7,6 +7,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/snapshot_hooks.h"
 #include "os/file.h"
 #include "podspec/objects.h"
@@ -70,13 +71,13 @@ static void read_hooks(struct capture_hooks *hooks, const struct runtime_pod *po
         return;
     const char *container = choose_container(podspec);
     if (container == NULL)
-        (void)error_set(&hooks->invalid, ERROR_INVALID,
-                        "annotation " MODEL_HOOK_CONTAINER " names no container");
+        error_set(&hooks->invalid, ERROR_INVALID,
+                  "annotation " MODEL_HOOK_CONTAINER " names no container");
     else if (model_snapshot_hooks_decode(&podspec->spec.annotations, &hooked->hooks,
                                          &hooks->invalid) == 0)
-        (void)snprintf(hooked->container, sizeof(hooked->container), "%s", container);
+        TEXT_COPY(hooked->container, container);
     if (hooks->invalid.code != ERROR_NONE)
-        (void)error_prefix(&hooks->invalid, "pod %s", pod->name);
+        error_prefix(&hooks->invalid, "pod %s", pod->name);
     podspec_free(podspec);
 }
 
@@ -85,10 +86,9 @@ static void add_pod(struct capture_hooks *hooks, const struct runtime_pod *pod)
     MEM_GROW(hooks->pods, hooks->pods_count, hooks->pods_capacity);
     struct hooked_pod *hooked = &hooks->pods[hooks->pods_count++];
     *hooked = (struct hooked_pod){.id = ""};
-    (void)snprintf(hooked->id, sizeof(hooked->id), "%s", pod->id);
-    (void)snprintf(hooked->name, sizeof(hooked->name), "%s", pod->name);
-    (void)snprintf(hooked->namespace_name, sizeof(hooked->namespace_name), "%s",
-                   pod->namespace_name);
+    TEXT_COPY(hooked->id, pod->id);
+    TEXT_COPY(hooked->name, pod->name);
+    TEXT_COPY(hooked->namespace_name, pod->namespace_name);
     read_hooks(hooks, pod, hooked);
 }
 
@@ -118,7 +118,7 @@ struct capture_hooks *capture_hooks_new(struct agent *agent, const char *const *
 static const char *marker_of(const struct agent *agent, const char *pod_id,
                              char path[static PATH_MAX])
 {
-    (void)snprintf(path, PATH_MAX, "%s/post-hook-%s", agent->options->run_dir, pod_id);
+    snprintf(path, PATH_MAX, "%s/post-hook-%s", agent->options->run_dir, pod_id);
     return path;
 }
 
@@ -141,9 +141,9 @@ static void run_next(struct capture_hooks *hooks);
 static void note_failure(struct capture_hooks *hooks, const char *what)
 {
     if (hooks->error->code == ERROR_NONE)
-        (void)error_set(hooks->error, ERROR_IO, "the %s-snapshot hook of pod %s %s%s%s",
-                        hooks->is_post ? "post" : "pre", hooks->running->name, what,
-                        hooks->output[0] != '\0' ? ": " : "", hooks->output);
+        error_set(hooks->error, ERROR_IO, "the %s-snapshot hook of pod %s %s%s%s",
+                  hooks->is_post ? "post" : "pre", hooks->running->name, what,
+                  hooks->output[0] != '\0' ? ": " : "", hooks->output);
 }
 
 static void on_output(void *user, bool is_error, struct bytes data)
@@ -158,7 +158,6 @@ static void on_output(void *user, bool is_error, struct bytes data)
 
 static void on_writable(void *user)
 {
-    (void)user;
 }
 
 static void on_ended(void *user, int exit_code, const struct error *error)
@@ -166,11 +165,11 @@ static void on_ended(void *user, int exit_code, const struct error *error)
     struct capture_hooks *hooks = user;
     char what[OUTPUT_BYTES];
     hooks->exec = NULL;
-    (void)uv_timer_stop(&hooks->timer);
+    uv_timer_stop(&hooks->timer);
     if (error != NULL)
-        (void)snprintf(what, sizeof(what), "failed: %.140s", error->message);
+        TEXT_FORMAT(what, "failed: %.140s", error->message);
     else
-        (void)snprintf(what, sizeof(what), "exited with code %d", exit_code);
+        TEXT_FORMAT(what, "exited with code %d", exit_code);
     if (error != NULL || exit_code != 0)
         note_failure(hooks, what);
     run_next(hooks);
@@ -203,13 +202,13 @@ static bool start_hook(struct capture_hooks *hooks, const struct hooked_pod *pod
         return false;
     if (runtime_exec_start(hooks->agent->runtime, pod->id, &options, &callbacks, &hooks->exec,
                            &error) < 0) {
-        (void)snprintf(hooks->output, OUTPUT_BYTES, "%.150s", error.message);
+        snprintf(hooks->output, OUTPUT_BYTES, "%.150s", error.message);
         if (error.code != ERROR_CONFLICT)
             note_failure(hooks, "cannot start");
         return false;
     }
     runtime_exec_close_input(hooks->exec);
-    (void)uv_timer_start(&hooks->timer, on_timeout, pod->hooks.timeout_ms, 0);
+    uv_timer_start(&hooks->timer, on_timeout, pod->hooks.timeout_ms, 0);
     if (hooks->resumption != NULL || hooks->agent->closing)
         capture_hooks_hurry(hooks);
     hooks->have_run = true;
@@ -230,7 +229,7 @@ static void run_next(struct capture_hooks *hooks)
 {
     char path[PATH_MAX];
     if (!hooks->is_post && hooks->agent->closing && hooks->error->code == ERROR_NONE)
-        (void)error_set(hooks->error, ERROR_UNAVAILABLE, "the agent is stopping");
+        error_set(hooks->error, ERROR_UNAVAILABLE, "the agent is stopping");
     while (!hooks->is_post && hooks->reached_count < hooks->pods_count &&
            hooks->error->code == ERROR_NONE) {
         const struct hooked_pod *pod = &hooks->pods[hooks->reached_count++];
@@ -295,7 +294,7 @@ void capture_hooks_hurry(struct capture_hooks *hooks)
 {
     if (hooks != NULL && hooks->exec != NULL &&
         uv_timer_get_due_in(&hooks->timer) > HURRIED_TIMEOUT_MS)
-        (void)uv_timer_start(&hooks->timer, on_timeout, HURRIED_TIMEOUT_MS, 0);
+        uv_timer_start(&hooks->timer, on_timeout, HURRIED_TIMEOUT_MS, 0);
 }
 
 /* ---- Post hooks that the previous agent did not finish */

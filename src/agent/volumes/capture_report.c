@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "pvc.h"
 #include "state/problems.h"
 #include "volumes_internal.h"
@@ -23,9 +24,8 @@ static void publish(struct agent *agent)
     const struct capture_failure *latest = LIST_FIRST(&agent->volumes->capture_failures);
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
     if (latest != NULL)
-        (void)snprintf(message, sizeof(message), "snapshot of PVC %.80s%s: %.800s",
-                       strchr(latest->claim_key, '/') + 1,
-                       LIST_NEXT(latest, in_volumes) != NULL ? " and others" : "", latest->message);
+        TEXT_FORMAT(message, "snapshot of PVC %.80s%s: %.800s", strchr(latest->claim_key, '/') + 1,
+                    LIST_NEXT(latest, in_volumes) != NULL ? " and others" : "", latest->message);
     agent_problem(agent, "SnapshotFailed", PROBLEM_WARNING, message);
 }
 
@@ -64,7 +64,7 @@ void capture_report_failure(struct agent *agent, const char *claim_key, enum cap
 {
     struct capture_failure *failure = MEM_NEW(struct capture_failure);
     *failure = (struct capture_failure){.stage = stage, .until_boot_ms = until_boot_ms};
-    (void)snprintf(failure->claim_key, sizeof(failure->claim_key), "%s", claim_key);
+    TEXT_COPY(failure->claim_key, claim_key);
     memcpy(failure->message, error->message, sizeof(failure->message));
     forget_stage(agent, claim_key, stage);
     LIST_INSERT_HEAD(&agent->volumes->capture_failures, failure, in_volumes);

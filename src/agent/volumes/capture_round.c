@@ -99,7 +99,6 @@ static void begin_pre_hooks(void *agent, void *context)
 static void begin_post_hooks(void *agent, void *context)
 {
     struct capture_round *round = context;
-    (void)agent;
     capture_hooks_run_post(round->hooks, &round->error, on_step_done, round);
 }
 
@@ -148,8 +147,8 @@ static int copy_frozen(struct capture_round *round)
     }
     pool_set_low_priority(true);
     if (round->error.code == ERROR_TIMEOUT)
-        (void)error_prefix(&round->error, "the pods may be frozen for only %" PRIu32 " ms",
-                           round->freeze_ms_max);
+        error_prefix(&round->error, "the pods may be frozen for only %" PRIu32 " ms",
+                     round->freeze_ms_max);
     return round->error.code == ERROR_NONE ? 0 : -1;
 }
 
@@ -177,7 +176,7 @@ static bool skips_freeze(const struct capture_round *round, unsigned attempt)
 static void pause_before_retry(const struct capture_round *round)
 {
     for (unsigned ms = 0; ms < RETRY_MS && !atomic_load(&round->cancelled); ms += CANCEL_CHECK_MS)
-        (void)usleep(CANCEL_CHECK_MS * 1000);
+        usleep(CANCEL_CHECK_MS * 1000);
 }
 
 /* Retries after a passing condition, such as a slow fsync(2) or a pod that is starting. `cost` is

@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "api/adopt.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture.h"
 #include "jobs.h"
 #include "pvc.h"
@@ -110,7 +111,7 @@ static void await_mirrors(struct conversion *conversion)
     for (unsigned ms = 0; ms < MIRRORS_MS_MAX && !conversion->has_no_mirrors;
          ms += MIRRORS_POLL_MS) {
         jobs_call(conversion->agent->jobs, remove_mirrors, conversion);
-        (void)usleep(MIRRORS_POLL_MS * 1000);
+        usleep(MIRRORS_POLL_MS * 1000);
     }
 }
 
@@ -121,8 +122,8 @@ static void check_pods(struct agent *agent, struct conversion *conversion)
              i++)
             if (pod->volumes[i].host_path != NULL &&
                 strcmp(pod->volumes[i].host_path, buf_text(&conversion->path)) == 0)
-                (void)error_set(&conversion->error, ERROR_UNAVAILABLE,
-                                "pod %s uses it, and must first run to completion", pod->name);
+                error_set(&conversion->error, ERROR_UNAVAILABLE,
+                          "pod %s uses it, and must first run to completion", pod->name);
 }
 
 /* Reserves the volume in the same step, so that no such pod can start afterward. */
@@ -131,9 +132,9 @@ static void check_and_reserve(void *owner, void *context)
     struct agent *agent = owner;
     struct conversion *conversion = context;
     if (agent->closing)
-        (void)error_set(&conversion->error, ERROR_UNAVAILABLE, "the agent is stopping");
+        error_set(&conversion->error, ERROR_UNAVAILABLE, "the agent is stopping");
     else if (!is_still_wanted(conversion) || volume_is_reserved(agent, conversion->volume.pvc))
-        (void)error_set(&conversion->error, ERROR_CONFLICT, "the PVC has changed meanwhile");
+        error_set(&conversion->error, ERROR_CONFLICT, "the PVC has changed meanwhile");
     else
         check_pods(agent, conversion);
     conversion->has_stopped_pods = conversion->error.code == ERROR_NONE;
@@ -212,8 +213,7 @@ static void on_converted(void *context)
         agent_log("PVC %s now has a dedicated file system", name);
         conversion_free(conversion);
     } else {
-        (void)error_prefix(&conversion->error, "cannot move PVC %s to a dedicated file system",
-                           name);
+        error_prefix(&conversion->error, "cannot move PVC %s to a dedicated file system", name);
         conversion->retry_boot_ms =
             agent_now().boot_ms + (conversion->has_stopped_pods ? RETRY_STOPPED_MS : RETRY_MS);
         pvc_warn(agent, conversion->volume.pvc, "VolumeNotConverted", conversion->error.message);
@@ -243,13 +243,13 @@ bool conversions_start(struct agent *agent, const char *claim_key, enum conversi
                                       .blocks_captures = cause == CONVERSION_NEEDED};
     buf_append(&conversion->path, path.data, path.size_bytes);
     memcpy(conversion->volume.name, bound.binding.volume, sizeof(conversion->volume.name));
-    (void)snprintf(conversion->volume.pvc, sizeof(conversion->volume.pvc), "%s", claim_key);
+    TEXT_COPY(conversion->volume.pvc, claim_key);
     LIST_INSERT_HEAD(&agent->volumes->conversions, conversion, in_volumes);
     check_pods(agent, conversion);
-    (void)snprintf(message, sizeof(message),
-                   "moving the data to a dedicated file system, because %s. Its pods restart once",
-                   cause == CONVERSION_NEEDED ? "its snapshots would freeze the pods for too long"
-                                              : "the PVC asks for one");
+    TEXT_FORMAT(message,
+                "moving the data to a dedicated file system, because %s. Its pods restart once",
+                cause == CONVERSION_NEEDED ? "its snapshots would freeze the pods for too long"
+                                           : "the PVC asks for one");
     if (conversion->error.code == ERROR_NONE)
         pvc_warn(agent, claim_key, "Converting", message);
     if (jobs_start(agent->jobs, run_conversion, on_converted, conversion))

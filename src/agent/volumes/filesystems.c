@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture.h"
 #include "conversions.h"
 #include "jobs.h"
@@ -81,8 +82,6 @@ static bool read_storage(const struct filesystems_pass *pass, struct pvc_storage
 
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)message;
-    (void)object;
     ((struct filesystems *)user)->is_publishing = code != ERROR_NONE;
 }
 
@@ -98,7 +97,7 @@ static bool publish_capacity(const struct filesystems_pass *pass, uint64_t capac
     const struct store_object *pv = pvc_find_volume(pass->agent, pass->name);
     if (pv == NULL)
         return false;
-    (void)snprintf(text, sizeof(text), "%s", pv->key);
+    TEXT_COPY(text, pv->key);
     json_auto_t *json = model_body_parse(pv->body);
     if (!model_volume_set_capacity(json, capacity_bytes))
         return false;
@@ -119,12 +118,12 @@ static void report_size(void *agent, void *context)
         message[SIZE_MESSAGE_BYTES];
     const uint64_t full_bytes = volume_fs_full_bytes(pass->request.size_bytes);
     const bool is_short = pass->usage.size_bytes < full_bytes;
-    (void)snprintf(message, sizeof(message),
-                   "PVC %.100s has reserved %.16s of the node's disk, %s needs %.16s to rewrite "
-                   "its files after a snapshot",
-                   strchr(pass->manifest.pvc, '/') + 1,
-                   model_amount_bytes(pass->usage.size_bytes, size), is_short ? "but" : "and",
-                   model_amount_bytes(full_bytes, full));
+    TEXT_FORMAT(message,
+                "PVC %.100s has reserved %.16s of the node's disk, %s needs %.16s to rewrite "
+                "its files after a snapshot",
+                strchr(pass->manifest.pvc, '/') + 1,
+                model_amount_bytes(pass->usage.size_bytes, size), is_short ? "but" : "and",
+                model_amount_bytes(full_bytes, full));
     if (is_short)
         memcpy(pass->shortage, message, sizeof(message));
     if (publish_capacity(pass,
@@ -183,9 +182,9 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
     int result =
         volume_fs_maintain(agent->options->data_dir, fs->id, pass->request, &pass->usage, &error);
     if (result < 0 && is_kept && error.errnum != EWOULDBLOCK)
-        (void)error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
-                        fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
-                        error.message);
+        error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
+                  fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
+                  error.message);
     const uint64_t limit_bytes =
         pass->request.growth == VOLUME_FS_LIMITED ? pass->request.size_bytes : 0;
     if (result == 0 && pass->request.size_bytes > 0)
@@ -272,8 +271,8 @@ static void report_directories(struct agent *agent, const struct filesystems_pas
                              "restarts its pods once");
     if (pass->directories_count > 0 && strcmp(warned, pass->directory_pvc) != 0)
         pvc_warn(agent, pass->directory_pvc, "VolumeInDirectory", buf_text(&message));
-    (void)snprintf(warned, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", MODEL_KEY_TEXT_BYTES_MAX - 1,
-                   pass->directory_pvc);
+    snprintf(warned, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", MODEL_KEY_TEXT_BYTES_MAX - 1,
+             pass->directory_pvc);
     agent_problem(agent, "VolumeInDirectory", PROBLEM_WARNING, buf_text(&message));
     conversions_expire(agent);
 }
@@ -308,7 +307,7 @@ static void on_pass_ended(void *context)
             report_directories(agent, pass);
         agent_problem(agent, "VolumeNotReserved", PROBLEM_WARNING, pass->shortage);
         start_compaction(agent, pass->compact_id);
-        (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
+        uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
     }
     mem_free(pass);
 }
@@ -338,7 +337,7 @@ static void on_pass_due(uv_timer_t *timer)
     if (is_needed && !agent->closing && jobs_start(agent->jobs, run_pass, on_pass_ended, pass))
         return;
     mem_free(pass);
-    (void)uv_timer_start(timer, on_pass_due, PASS_MS, 0);
+    uv_timer_start(timer, on_pass_due, PASS_MS, 0);
 }
 
 void filesystems_review_soon(struct agent *agent)
@@ -362,7 +361,7 @@ void filesystems_open(struct agent *agent)
 void filesystems_watch(struct agent *agent)
 {
     if (!agent->closing)
-        (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
+        uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
 }
 
 void filesystems_free(struct agent *agent)

@@ -125,9 +125,9 @@ json_t *pvc_static_volume_data(const struct agent *agent, const char *name, stru
         data = model_volume_describe_remote(remote, source, error);
     else if (host_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
              (forbidden & model_privilege_find("hostPath")) != 0)
-        (void)error_set(error, ERROR_DENIED,
-                        "node %s forbids hostPath, which persistentvolume %s requires", agent->name,
-                        name);
+        error_set(error, ERROR_DENIED,
+                  "node %s forbids hostPath, which persistentvolume %s requires", agent->name,
+                  name);
     if (error->code == ERROR_NONE)
         return data;
     json_decref(data);
@@ -161,25 +161,25 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     json_t *text = NULL;
     model_binding_volume_name(binding->claim_uid, own);
     if (binding->is_external) {
-        (void)error_set(error, ERROR_UNSUPPORTED,
-                        "a CSI driver manages the data of persistentvolume %s", binding->volume);
+        error_set(error, ERROR_UNSUPPORTED, "a CSI driver manages the data of persistentvolume %s",
+                  binding->volume);
         return NULL;
     }
     if (pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
         return NULL;
     if (binding->promoting) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "the volume is failing over to this node");
+        error_set(error, ERROR_UNAVAILABLE, "the volume is failing over to this node");
     } else if (volume_find(agent->options->data_dir, binding->volume, &path)) {
         /* The PVC's own volume, or one retained from an earlier PVC. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {
         text = pvc_static_volume_data(agent, binding->volume, error);
         if (text == NULL && error->code == ERROR_NONE)
-            (void)error_set(error, ERROR_NOT_FOUND,
-                            volume_was_created(agent->options->data_dir, binding->volume)
-                                ? VOLUME_MISSING
-                                : "persistentvolume \"%s\" not found",
-                            binding->volume);
+            error_set(error, ERROR_NOT_FOUND,
+                      volume_was_created(agent->options->data_dir, binding->volume)
+                          ? VOLUME_MISSING
+                          : "persistentvolume \"%s\" not found",
+                      binding->volume);
     }
     return text;
 }

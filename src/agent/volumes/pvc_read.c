@@ -5,6 +5,7 @@
 #include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "jobs.h"
 #include "model/object/owner.h"
@@ -53,8 +54,8 @@ static void on_created(void *context)
     if (creation->error.code != ERROR_NONE) {
         agent_warn("%s", creation->error.message);
         utf8_repair(creation->error.message);
-        (void)json_object_set_new(agent->volumes->failures, creation->name,
-                                  json_string(creation->error.message));
+        json_object_set_new(agent->volumes->failures, creation->name,
+                            json_string(creation->error.message));
         agent->volumes->next_round_boot_ms = agent_now().boot_ms + ROUND_PAUSE_MS;
     } else {
         volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
@@ -88,8 +89,8 @@ static int start_creation(struct agent *agent, const char *claim_key,
                                           model_uid_format(binding->claim_uid, uid));
         *creation = (struct creation){
             .agent = agent, .dedicated_bytes = pvc_sizing(agent, claim_key).dedicated_bytes};
-        (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
-        (void)snprintf(creation->claim_key, sizeof(creation->claim_key), "%s", claim_key);
+        TEXT_COPY(creation->name, binding->volume);
+        TEXT_COPY(creation->claim_key, claim_key);
         creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
         agent->volumes->creating = jobs_start(agent->jobs, create, on_created, creation);
         if (!agent->volumes->creating) {

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/kube/kubernetes.h"
 #include "model/pod/volume_type.h"
@@ -36,7 +37,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
     server->resolve = NULL;
     server->until_boot_ms = agent_now().boot_ms + (error == NULL ? KNOWN_MS : FAILED_MS);
     if (addresses_count > 0)
-        (void)address_format_ip(addresses[0].ip, server->address);
+        address_format_ip(addresses[0].ip, server->address);
     else
         server->error = *error;
     if (!server->agent->closing)
@@ -77,7 +78,7 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
     bool found = object != NULL && address_parse(KUBE_OF(service, object)->spec->cluster_ip, 0,
                                                  &address, &ignored) == 0;
     if (found)
-        (void)address_format_ip(address.ip, text);
+        address_format_ip(address.ip, text);
     return found;
 }
 
@@ -105,7 +106,7 @@ static int find(struct agent *agent, const char *title, const char *name, json_t
                          agent->name, title);
     if (server->name[0] == '\0') {
         *server = (struct server){.agent = agent, .error = ERROR_INIT};
-        (void)snprintf(server->name, sizeof(server->name), "%s", name);
+        TEXT_COPY(server->name, name);
         server->resolve = net_resolve(agent->loop, name, 0, on_resolved, server);
     }
     if (server->resolve != NULL)

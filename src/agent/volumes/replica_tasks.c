@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "pvc.h"
@@ -109,7 +110,7 @@ static bool may_demote(struct replica_job *job, struct volume_inquiry *ret_inqui
         ret_inquiry->verdict.is_displaced && !ret_inquiry->facts.in_use)
         return strcmp(ret_inquiry->manifest.pvc, job->claim_key) == 0 &&
                volume_may_demote(&ret_inquiry->manifest, &ret_inquiry->facts);
-    (void)error_set(&job->error, ERROR_UNAVAILABLE, "the former volume is not released yet");
+    error_set(&job->error, ERROR_UNAVAILABLE, "the former volume is not released yet");
     return false;
 }
 
@@ -126,7 +127,7 @@ static void demote(struct replica_job *job, const char *uid)
     buf_auto_t path = BUF_INIT;
     memcpy(replica.volume, job->volume, sizeof(replica.volume));
     memcpy(replica.pvc, job->claim_key, sizeof(job->claim_key));
-    (void)snprintf(replica.uid, sizeof(replica.uid), "%s", uid);
+    TEXT_COPY(replica.uid, uid);
     job->was_absent = true;
     if (!volume_find(data_dir, job->volume, &path) || !may_demote(job, &before) ||
         replica_equals_volume(data_dir, &replica, closing, &job->error) <= 0)
@@ -150,7 +151,7 @@ static void run(void *context)
                                         .is_surplus = verb == REPLICA_DROP,
                                         .epoch = job->task.epoch};
     char uid[MODEL_UID_TEXT_BYTES];
-    (void)model_uid_format(job->task.claim_uid, uid);
+    model_uid_format(job->task.claim_uid, uid);
     (void)replica_read(data_dir, job->volume, &job->replica);
     job->was_absent =
         verb >= REPLICA_DROP && !is_of_pvc(&job->replica, job->claim_key, job->task.claim_uid);
@@ -194,11 +195,11 @@ static void start(struct replica_job *job)
     job->is_started = true;
     job->review_lock = volume_review_lock(agent);
     if (job->task.verb == REPLICA_CANCEL)
-        (void)error_set(&job->error, ERROR_UNAVAILABLE, "the copy was canceled");
+        error_set(&job->error, ERROR_UNAVAILABLE, "the copy was canceled");
     else if (job->task.verb <= REPLICA_LAST_COPY)
         job->transfer = transfer_start(agent, &job->task, on_transferred, job, &job->error);
     else if (!jobs_start(agent->jobs, run, finish, job))
-        (void)error_set(&job->error, ERROR_UNAVAILABLE, "cannot create a thread");
+        error_set(&job->error, ERROR_UNAVAILABLE, "cannot create a thread");
     else
         return;
     if (job->transfer != NULL)
@@ -217,7 +218,7 @@ static void on_timer(uv_timer_t *timer)
             break;
     if (job == NULL)
         return;
-    (void)uv_timer_start(timer, on_timer, 1, 0);
+    uv_timer_start(timer, on_timer, 1, 0);
     start(job);
 }
 
@@ -265,13 +266,13 @@ void replica_tasks_start(struct agent *agent, const struct replica_task *task)
         return;
     struct replica_job *job = MEM_NEW(struct replica_job);
     *job = (struct replica_job){.agent = agent, .task = *task, .error = ERROR_INIT};
-    (void)snprintf(job->claim_key, sizeof(job->claim_key), "%s", task->claim_key);
-    (void)snprintf(job->volume, sizeof(job->volume), "%s", task->volume);
+    TEXT_COPY(job->claim_key, task->claim_key);
+    TEXT_COPY(job->volume, task->volume);
     job->task.claim_key = job->claim_key;
     job->task.volume = job->volume;
     cancel_transfers(agent, &job->task);
     LIST_INSERT_HEAD(&agent->volumes->replica_jobs, job, link);
-    (void)uv_timer_start(&agent->volumes->replicas_timer, on_timer, 0, 0);
+    uv_timer_start(&agent->volumes->replicas_timer, on_timer, 0, 0);
 }
 
 void replica_tasks_close(struct agent *agent)
@@ -320,11 +321,11 @@ static void on_load_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     if (!agent->closing && !jobs_start(agent->jobs, load, on_loaded, agent))
-        (void)uv_timer_start(timer, on_load_timer, LOAD_RETRY_MS, 0);
+        uv_timer_start(timer, on_load_timer, LOAD_RETRY_MS, 0);
 }
 
 void replica_tasks_open(struct agent *agent)
 {
     if (!agent->options->safe_mode)
-        (void)uv_timer_start(&agent->volumes->replicas_load_timer, on_load_timer, 0, 0);
+        uv_timer_start(&agent->volumes->replicas_load_timer, on_load_timer, 0, 0);
 }

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "effect/volume_request.h"
 #include "jobs.h"
 #include "model/object/owner.h"
@@ -88,8 +89,8 @@ static void rename_volume(struct adoption *adoption, const struct volume_manifes
      * reclaim policy to Retain. */
     struct volume_manifest manifest = {
         .retain = !wanted->discard, .history = old->history, .stale = true};
-    (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
-    (void)model_uid_format(wanted->pvc_uid, manifest.uid);
+    TEXT_COPY(manifest.pvc, wanted->pvc);
+    model_uid_format(wanted->pvc_uid, manifest.uid);
     memcpy(manifest.size, old->size, sizeof(manifest.size));
     /* The volume stops being temporary when another PVC takes it. */
     if (strcmp(manifest.pvc, old->pvc) == 0 && strcmp(manifest.uid, old->uid) == 0)
@@ -136,7 +137,6 @@ static void run_assignment(void *context)
 static void on_volume_deleted(void *user, enum error_code code, const char *message,
                               struct bytes object)
 {
-    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_TIMEOUT)
         agent_warn("cannot delete the PersistentVolume of an adopted volume: %s", message);
 }
@@ -158,7 +158,7 @@ static bool has_succeeded(struct adoption *adoption)
 {
     const struct agent *agent = adoption->agent;
     if (agent->closing)
-        (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
+        error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
     return adoption->error.code == ERROR_NONE;
 }
 
@@ -201,8 +201,7 @@ static void start_adoption_job(const struct adoption *fields, void (*run)(void *
     if (volume_review_lock(agent) != NULL && !agent->closing &&
         jobs_start(agent->jobs, run, ended, adoption))
         return;
-    (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is not ready; try again",
-                    agent->name);
+    error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is not ready; try again", agent->name);
     ended(adoption);
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture.h"
 #include "effect/volume_request.h"
 #include "jobs.h"
@@ -54,7 +55,7 @@ static void on_timer(uv_timer_t *timer)
 void volume_clone_check_soon(struct agent *agent)
 {
     if (!agent->closing && !uv_is_active((uv_handle_t *)&agent->volumes->clones_timer))
-        (void)uv_timer_start(&agent->volumes->clones_timer, on_timer, GATHER_MS, 0);
+        uv_timer_start(&agent->volumes->clones_timer, on_timer, GATHER_MS, 0);
 }
 
 static void clone_free(struct clone *clone)
@@ -84,9 +85,8 @@ static void finish(struct clone *clone)
 static void on_bound(void *user, enum error_code code, const char *message, struct bytes binding)
 {
     struct clone *clone = user;
-    (void)binding;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
-        (void)error_set(&clone->error, code, "%s", message);
+        error_set(&clone->error, code, "%s", message);
     finish(clone);
 }
 
@@ -139,9 +139,8 @@ static void on_captured(void *user, const struct capture *capture, const struct 
     else if (jobs_start(clone->agent->jobs, accept_capture, on_copied, clone))
         return;
     else
-        (void)error_set(&clone->error, ERROR_UNAVAILABLE,
-                        "cannot copy the volume: node %s cannot start a thread",
-                        clone->agent->name);
+        error_set(&clone->error, ERROR_UNAVAILABLE,
+                  "cannot copy the volume: node %s cannot start a thread", clone->agent->name);
     finish(clone);
 }
 
@@ -169,7 +168,7 @@ static void begin_copy(struct clone *clone, const struct bound_pvc *source, cons
         clone->hold = capture_acquire(clone->agent, &request, on_captured, clone);
         return;
     }
-    (void)snprintf(clone->snapshot, sizeof(clone->snapshot), "%s", snapshot);
+    TEXT_COPY(clone->snapshot, snapshot);
     clone->restore = (struct snapshot_task){
         .claim_key = clone->claim, .run = restore_snapshot, .ended = on_restored, .context = clone};
     memcpy(clone->restore.volume, source->binding.volume, sizeof(clone->restore.volume));
@@ -211,8 +210,8 @@ static struct clone *clone_new(struct agent *agent, const struct store_object *c
     struct clone *clone = MEM_NEW(struct clone);
     *clone = (struct clone){.agent = agent, .sizing = pvc_sizing(agent, claim->key)};
     (void)model_key_parse(claim->key, &clone->key);
-    (void)snprintf(clone->claim, sizeof(clone->claim), "%s", claim->key);
-    (void)snprintf(clone->source, sizeof(clone->source), "%s", source);
+    TEXT_COPY(clone->claim, claim->key);
+    TEXT_COPY(clone->source, source);
     memcpy(clone->claim_uid, claim->uid, sizeof(claim->uid));
     model_binding_volume_name(claim->uid, clone->volume);
     json_auto_t *metadata = pvc_first_manifest(claim);

@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
@@ -63,10 +64,9 @@ static void name_holder(struct volume_manifest *manifest, const struct store_obj
 {
     const struct model_pairs *requests =
         &KUBE_OF(persistent_volume_claim, claim)->spec->resources->requests;
-    (void)snprintf(manifest->pvc, sizeof(manifest->pvc), "%s", claim->key);
-    (void)model_uid_format(claim->uid, manifest->uid);
-    (void)snprintf(manifest->size, sizeof(manifest->size), "%s",
-                   model_pairs_text(requests, "storage"));
+    TEXT_COPY(manifest->pvc, claim->key);
+    model_uid_format(claim->uid, manifest->uid);
+    TEXT_COPY(manifest->size, model_pairs_text(requests, "storage"));
 }
 
 /* Finds the PVC that the volume is bound to. For a retained volume, this may differ from the PVC in
@@ -149,7 +149,7 @@ static void publish_retain(struct agent *agent, const char *name)
     size_t size_bytes = 0;
     if (object == NULL)
         return;
-    (void)snprintf(text, sizeof(text), "%s", object->key);
+    TEXT_COPY(text, object->key);
     json_auto_t *json = model_body_parse(object->body);
     model_spec_set(json, "persistentVolumeReclaimPolicy", json_string("Retain"));
     char *body = model_dump_generated(json, &size_bytes);

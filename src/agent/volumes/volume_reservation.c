@@ -8,6 +8,7 @@
 #include "api/adopt.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "os/clock.h"
 #include "runtime/active_pods.h"
@@ -67,7 +68,7 @@ static void reserve_and_stop(void *owner, void *context)
         for (size_t i = 0; i < pod->volumes_count; i++)
             if (pod->volumes[i].host_path != NULL && pod->grace_ms >= user->grace_ms &&
                 strcmp(pod->volumes[i].host_path, buf_text(&path)) == 0) {
-                (void)snprintf(user->name, sizeof(user->name), "%s", pod->name);
+                TEXT_COPY(user->name, pod->name);
                 user->grace_ms = pod->grace_ms;
             }
 }
@@ -86,7 +87,7 @@ int volume_reservation_begin(struct agent *agent, const struct api_volume_assign
         if (monotonic_ms() > began_ms + user.grace_ms + EXIT_SLACK_MS)
             return error_set(error, ERROR_TIMEOUT,
                              "pod %.100s has not stopped; see `shoal describe pod`", user.name);
-        (void)usleep(EXIT_POLL_MS * 1000);
+        usleep(EXIT_POLL_MS * 1000);
     }
     return error_set(error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
 }

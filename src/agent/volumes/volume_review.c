@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -77,7 +78,7 @@ static void schedule(struct agent *agent, uint64_t delay_ms)
     uv_timer_t *timer = &agent->volumes->review_timer;
     if (!agent->closing &&
         (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms))
-        (void)uv_timer_start(timer, on_timer, delay_ms, 0);
+        uv_timer_start(timer, on_timer, delay_ms, 0);
 }
 
 void volume_review_soon(struct agent *agent)
@@ -107,8 +108,7 @@ static void plan_recovery(struct review *review, const char *claim, uint64_t fro
                                              .node = from,
                                              .revision = history.revision,
                                              .epoch = history.epoch}};
-    (void)snprintf(recovery->claim_key, sizeof(recovery->claim_key), "%.*s",
-                   (int)sizeof(recovery->claim_key) - 1, claim);
+    TEXT_FORMAT(recovery->claim_key, "%.*s", (int)sizeof(recovery->claim_key) - 1, claim);
 }
 
 static void note_newer_orphan(struct review *review, const struct volume_manifest *manifest)
@@ -158,7 +158,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
 {
     struct review *review = context;
     struct volume_inquiry inquiry;
-    (void)about; /* Unused, because the manifest is read again under the lock. */
+    /* Unused, because the manifest is read again under the lock. */
     uv_mutex_lock(&review->agent->volumes->review->lock);
     if (volume_facts_assess(review->agent, name, &inquiry)) {
         const char *policy = inquiry.manifest.retain                ? "Retain"
@@ -167,14 +167,14 @@ static bool review_volume(void *context, const char *name, struct bytes about)
         (void)act(review, &inquiry);
         review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
         review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED;
-        (void)json_object_set_new(review->results, name,
-                                  json_pack("{s:s, s:s, s:s, s:b}", "state",
-                                            volume_state_name(inquiry.verdict.state), "reason",
-                                            inquiry.verdict.reason, "reclaimPolicy", policy,
-                                            "lostClaim", inquiry.manifest.loss != VOLUME_NOT_LOST));
+        json_object_set_new(review->results, name,
+                            json_pack("{s:s, s:s, s:s, s:b}", "state",
+                                      volume_state_name(inquiry.verdict.state), "reason",
+                                      inquiry.verdict.reason, "reclaimPolicy", policy, "lostClaim",
+                                      inquiry.manifest.loss != VOLUME_NOT_LOST));
     }
     if (inquiry.manifest.loss != VOLUME_NOT_LOST)
-        (void)json_object_set_new(review->lost, inquiry.manifest.pvc, json_true());
+        json_object_set_new(review->lost, inquiry.manifest.pvc, json_true());
     uv_mutex_unlock(&review->agent->volumes->review->lock);
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
@@ -185,7 +185,7 @@ static bool review_replica(void *context, const struct replica *replica)
     const atomic_bool *closing = jobs_closing(review->agent->jobs);
     struct volume_inquiry inquiry;
     if (volume_facts_replica_is_lost(review->agent, replica, &inquiry)) {
-        (void)json_object_set_new(review->lost, replica->pvc, json_true());
+        json_object_set_new(review->lost, replica->pvc, json_true());
         /* The core takes it for a replica of the new PVC with its UID, and would keep it. */
         if (inquiry.facts.binding.node != 0)
             (void)replica_orphan(review->agent->options->data_dir, replica->volume, closing,
@@ -205,7 +205,7 @@ static void note_expected(struct review *review, const struct store_object *obje
     struct error ignored = ERROR_INIT;
     size_t name_bytes = strnlen(agent->name, MODEL_NAMESPACE_CHARS_MAX);
     char id[17];
-    (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)agent->identity.id);
+    TEXT_FORMAT(id, "%016llx", (unsigned long long)agent->identity.id);
     if ((memmem(object->body.data, object->body.size_bytes, id, 16) == NULL &&
          memmem(object->body.data, object->body.size_bytes, agent->name, name_bytes) == NULL) ||
         !pvc_of_binding(agent, object, &bound) || bound.binding.anywhere || bound.binding.promoting)
@@ -216,7 +216,7 @@ static void note_expected(struct review *review, const struct store_object *obje
     enum volume_presence presence = volume_facts_presence(agent, bound.binding.node);
     review->undecided = review->undecided || presence == VOLUME_NODE_UNSURE;
     if (own || presence == VOLUME_NODE_GONE)
-        (void)json_array_append_new(
+        json_array_append_new(
             review->expected,
             json_pack("{s:s, s:s, s:I, s:b, s:o*}", "claim", bound.claim.key, "volume",
                       bound.binding.volume, "from", (json_int_t)(own ? 0 : bound.binding.node),
@@ -243,7 +243,7 @@ static bool has_files(const char *path)
         found = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
                 strcmp(entry->d_name, "lost+found") != 0;
     if (dir != NULL)
-        (void)closedir(dir);
+        closedir(dir);
     return found;
 }
 
@@ -263,7 +263,7 @@ static void check_expected(struct review *review, const json_t *item)
     if (from != 0 && has_files(field_text(item, "path")))
         plan_recovery(review, claim, from, (struct volume_history){.revision = 0});
     else if ((from != 0 || was_created) && review->missing_count++ == 0)
-        (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
+        TEXT_COPY(review->missing, claim);
 }
 
 static void run_review(void *context)
@@ -298,13 +298,12 @@ static void on_recovered(void *user, enum error_code code, const char *reason, s
         agent_log("found the volume of PVC %s on this disk and rebound it",
                   short_name(recovery->claim_key));
     else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT)
-        (void)snprintf(message, sizeof(message),
-                       "this node lost its state and needs a majority of the voters to bind its "
-                       "volumes again. If its former identity was a voter and the other voters are "
-                       "up, run `shoal lease reset --voters-are-lost`");
+        TEXT_FORMAT(message,
+                    "this node lost its state and needs a majority of the voters to bind its "
+                    "volumes again. If its former identity was a voter and the other voters are "
+                    "up, run `shoal lease reset --voters-are-lost`");
     else if (code != ERROR_NONE && code != ERROR_CONFLICT && code != ERROR_NOT_FOUND)
-        (void)snprintf(message, sizeof(message), "cannot rebind this node's volumes: %.200s",
-                       reason);
+        TEXT_FORMAT(message, "cannot rebind this node's volumes: %.200s", reason);
     agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, message);
     mem_free(recovery);
 }
@@ -314,19 +313,18 @@ static void report(struct agent *agent, const struct review *review)
     char orphans[ERROR_MESSAGE_BYTES_MAX] = "", missing[ERROR_MESSAGE_BYTES_MAX] = "",
          more[40] = "";
     if (review->orphans_count > 0)
-        (void)snprintf(orphans, sizeof(orphans),
-                       "%zu orphaned volume%s kept on the disk; `shoal volume list -A` shows why. "
-                       "Before `shoal volume adopt`, check that the PVC has no newer data",
-                       review->orphans_count, review->orphans_count == 1 ? " is" : "s are");
+        TEXT_FORMAT(orphans,
+                    "%zu orphaned volume%s kept on the disk; `shoal volume list -A` shows why. "
+                    "Before `shoal volume adopt`, check that the PVC has no newer data",
+                    review->orphans_count, review->orphans_count == 1 ? " is" : "s are");
     if (review->missing_count > 1)
-        (void)snprintf(more, sizeof(more), " and %zu more", review->missing_count - 1);
+        TEXT_FORMAT(more, " and %zu more", review->missing_count - 1);
     if (review->missing_count > 0)
-        (void)snprintf(
-            missing, sizeof(missing),
-            "the data of PVC %.70s%s is missing, so its pods wait. Mount the volumes "
-            "directory, use `shoal volume restore` or `adopt`, or delete the PVC and its "
-            "pods to start empty",
-            short_name(review->missing), more);
+        TEXT_FORMAT(missing,
+                    "the data of PVC %.70s%s is missing, so its pods wait. Mount the volumes "
+                    "directory, use `shoal volume restore` or `adopt`, or delete the PVC and its "
+                    "pods to start empty",
+                    short_name(review->missing), more);
     agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
     predecessor_publish(agent, review->lost);
     agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
@@ -438,7 +436,7 @@ static void on_timer(uv_timer_t *timer)
 void volume_review_describe(const struct agent *agent, const char *name, json_t *item)
 {
     if (agent->volumes->review != NULL)
-        (void)json_object_update(item, json_object_get(agent->volumes->review->results, name));
+        json_object_update(item, json_object_get(agent->volumes->review->results, name));
 }
 
 uv_mutex_t *volume_review_lock(const struct agent *agent)

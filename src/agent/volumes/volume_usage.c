@@ -48,19 +48,18 @@ static json_t *add(const struct volume_usage *volume_usage, json_t *list, const 
     json_auto_t *stored = model_body_parse(about);
     /* A restored backup that was never bound has no changes of its own. */
     if (field_at(stored, "snapshot") == NULL)
-        (void)json_object_set_new(item, "changedMs",
-                                  json_integer(size.is_incomplete
-                                                   ? MODEL_COPY_UNKNOWN
-                                                   : (json_int_t)size.changed_wall_ms));
+        json_object_set_new(item, "changedMs",
+                            json_integer(size.is_incomplete ? MODEL_COPY_UNKNOWN
+                                                            : (json_int_t)size.changed_wall_ms));
     if (manifest.nodes[0] != 0 && !manifest.released &&
         (!manifest.stale || manifest.loss == VOLUME_LOST_LAST))
-        (void)json_object_set_new(item, "lastBound", json_true());
+        json_object_set_new(item, "lastBound", json_true());
     if (since_seconds == 0)
-        (void)json_object_set_new(
+        json_object_set_new(
             item, "diskBytes",
             json_integer((json_int_t)volume_disk_bytes(volume_usage->agent->options->data_dir, name,
                                                        size.bytes, left_ms / 4 + 1)));
-    (void)json_array_append_new(list, item);
+    json_array_append_new(list, item);
     return item;
 }
 
@@ -79,13 +78,12 @@ static void add_discarded(void *context, const char *name, uint64_t since_second
     const struct volume_usage *volume_usage = context;
     char since[TIMESTAMP_TEXT_BYTES_MAX];
     json_t *item = add(volume_usage, volume_usage->discarded, name, since_seconds, about);
-    (void)json_object_set_new(item, "since",
-                              json_string(timestamp_format(since_seconds * 1000, since)));
+    json_object_set_new(item, "since", json_string(timestamp_format(since_seconds * 1000, since)));
 }
 
 static bool add_replica(void *context, const struct replica *replica)
 {
-    (void)json_object_set_new(
+    json_object_set_new(
         context, replica->volume,
         json_pack("{s:s, s:I}", "claim", replica->pvc, "changedMs",
                   (json_int_t)(replica->is_damaged ? 0 : replica->instant_wall_ms)));
@@ -123,7 +121,7 @@ static bool add_state(const struct agent *agent, json_t *volume)
     volume_review_describe(agent, field_text(volume, "name"), volume);
     if (volume_send_has_moved(agent, field_text(volume, "name")) &&
         !volume_has_snapshots(agent->options->data_dir, field_text(volume, "name")))
-        (void)json_object_set_new(volume, "state", json_string("Moved"));
+        json_object_set_new(volume, "state", json_string("Moved"));
     return volume_find(agent->options->data_dir, field_text(volume, "name"), &path);
 }
 
@@ -132,7 +130,7 @@ static void on_worked(void *context)
     struct volume_usage *volume_usage = context;
     for (size_t i = json_array_size(volume_usage->volumes); i > 0; i--)
         if (!add_state(volume_usage->agent, json_array_get(volume_usage->volumes, i - 1)))
-            (void)json_array_remove(volume_usage->volumes, i - 1);
+            json_array_remove(volume_usage->volumes, i - 1);
     volume_usage->done(volume_usage->user,
                        json_pack("{s:s, s:o, s:o, s:o, s:I, s:o*}", "node",
                                  volume_usage->agent->name, "volumes", volume_usage->volumes,

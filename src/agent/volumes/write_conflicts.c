@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "csi/csi.h"
 #include "model/object/volume.h"
 #include "runtime/active_pods.h"
@@ -71,8 +72,7 @@ static struct relation relation_of(struct search *search, const struct runtime_p
         tag.slot = now->slot;
         tag.workload_key = now->workload_key;
     }
-    (void)snprintf(key, sizeof(key), "%.*s", (int)tag.workload_key.size_bytes,
-                   (const char *)tag.workload_key.data);
+    TEXT_FORMAT(key, "%.*s", (int)tag.workload_key.size_bytes, (const char *)tag.workload_key.data);
     bool abandoned = !core_raw_object(search->agent->core, key, &workload) ||
                      memcmp(workload.uid, tag.slot.workload_uid, sizeof(workload.uid)) != 0;
     bool terminating = abandoned || now == NULL || now->state == WIRE_ASSIGNMENT_STATE_STOPPING;
@@ -110,8 +110,8 @@ static bool has_conflict(struct search *search, const struct runtime_pod *other)
                                   : NULL;
             if (why == NULL)
                 continue;
-            (void)error_set(search->error, ERROR_CONFLICT, "volume %s is in use by pod %s, %s",
-                            own->volumes[i].name, other->name, why);
+            error_set(search->error, ERROR_CONFLICT, "volume %s is in use by pod %s, %s",
+                      own->volumes[i].name, other->name, why);
             return true;
         }
     return false;

@@ -6,6 +6,7 @@
 
 #include "admin.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "request/pending.h"
 
@@ -18,8 +19,8 @@ void bans_list(struct api_request *request)
         json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
         if (item == NULL)
             continue;
-        (void)json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
-        (void)json_array_append_new(items, item);
+        json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
+        json_array_append_new(items, item);
     }
     respond_json(request, 200, json_pack("{s:s, s:o}", "kind", "BanList", "items", items));
 }
@@ -47,8 +48,8 @@ static void match_member(struct search *search, const struct core_member *member
     search->count = is_current == search->is_current ? search->count + 1 : 1;
     search->is_current = is_current;
     search->node = member->node;
-    (void)snprintf(search->name, sizeof(search->name), "%.*s", (int)record->name.size_bytes,
-                   (const char *)record->name.data);
+    TEXT_FORMAT(search->name, "%.*s", (int)record->name.size_bytes,
+                (const char *)record->name.data);
 }
 
 static void match_ban(struct search *search, const struct store_object *object)
@@ -59,7 +60,7 @@ static void match_ban(struct search *search, const struct store_object *object)
     if (node == search->id || (name != NULL && strcmp(name, search->text) == 0)) {
         search->count++;
         search->node = node;
-        (void)snprintf(search->name, sizeof(search->name), "%s", name != NULL ? name : "");
+        TEXT_COPY(search->name, name != NULL ? name : "");
     }
 }
 
@@ -102,7 +103,7 @@ static void submit(struct api_request *request, enum core_verb verb, uint64_t no
                    struct bytes body)
 {
     char key[64];
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, node);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016" PRIx64, node);
     const struct core_request core_request = {.verb = verb, .key = key, .body = body};
     pending_submit(request, &core_request, bans_list);
 }
@@ -121,7 +122,7 @@ void bans_put(struct api_request *request)
                         "a node cannot ban itself: run the command on another node");
         return;
     }
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, search.node);
+    TEXT_FORMAT(id, "%016" PRIx64, search.node);
     json_auto_t *json = json_pack("{s:s, s:s, s:s, s:s}", "by", api->host.node_name, "name",
                                   search.name, "node", id, "reason", reason != NULL ? reason : "");
     char *text = json != NULL ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;

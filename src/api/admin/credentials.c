@@ -42,7 +42,7 @@
 
 static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
 {
-    (void)snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
+    snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
 }
 
 static json_t *load(const struct store_object *object)
@@ -96,9 +96,9 @@ static json_t *without_revoked(struct api *api, json_t *credential,
         const struct access_creators creators = creators_parse(field_text(token, "creators"));
         if (access_creators_exist(api, &creators) &&
             (revoked == NULL || !creators_overlap(&creators, revoked)))
-            (void)json_array_append(tokens, token);
+            json_array_append(tokens, token);
     }
-    (void)json_object_set_new(copy, "tokens", tokens);
+    json_object_set_new(copy, "tokens", tokens);
     return copy;
 }
 
@@ -122,7 +122,7 @@ void credentials_list(struct api_request *request)
         json_auto_t *credential = load(object);
         if (credential != NULL &&
             credentials_may_manage(&request->user, text_of(credential, "namespace")))
-            (void)json_array_append_new(
+            json_array_append_new(
                 items, present(request->api, object->key + strlen(ACCESS_PREFIX), credential));
     }
     respond_json(request, 200,
@@ -154,7 +154,7 @@ static void remove_expired_tokens(json_t *tokens, wall_ms_t now_wall_ms)
 {
     for (size_t i = json_array_size(tokens); i > 0; i--)
         if (field_number(json_array_get(tokens, i - 1), "ends", 0) <= (json_int_t)now_wall_ms)
-            (void)json_array_remove(tokens, i - 1);
+            json_array_remove(tokens, i - 1);
 }
 
 /* Adds a new token and removes the expired ones. */
@@ -172,7 +172,7 @@ static void add_token(struct api *api, const struct access_creators *creators, j
     hex_encode(secret, sizeof(secret), ret_token);
     seal_digest(bytes_of_string(ret_token), hash);
     hex_encode(hash, sizeof(hash), hash_text);
-    (void)json_array_append_new(
+    json_array_append_new(
         tokens, json_pack("{s:s, s:I, s:s}", "creators", creators_format(creators, creators_text),
                           "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
     explicit_bzero(secret, sizeof(secret));
@@ -199,7 +199,7 @@ static void issue_token(struct api_request *request, enum core_verb verb, const 
     audit_annotate(request, "shoal.dev/credential", buf_text(&grant));
     add_token(request->api, chain, credential, token);
     json_t *response = present(request->api, name, credential);
-    (void)json_object_set_new(response, "token", json_string(token));
+    json_object_set_new(response, "token", json_string(token));
     submit(request, verb, name, credential, response);
     explicit_bzero(token, sizeof(token));
 }
@@ -233,7 +233,7 @@ static bool make_room(const struct api_request *request)
             share_count(&share, strcmp(namespace_name, request->user.namespace_name) == 0);
         if (count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
             is_obsolete(api, object->key + strlen(ACCESS_PREFIX), credential))
-            (void)snprintf(keys[count++], ACCESS_KEY_BYTES, "%s", object->key);
+            snprintf(keys[count++], ACCESS_KEY_BYTES, "%s", object->key);
     }
     for (size_t i = 0; i < count; i++) {
         const struct core_request removal = {.verb = CORE_DELETE, .key = keys[i]};
@@ -401,13 +401,12 @@ static void note_dependent(struct revocation *revocation, const struct store_obj
     json_auto_t *before = without_revoked(request->api, stored, NULL);
     json_auto_t *after = without_revoked(request->api, stored, &revocation->ids);
     if (!json_equal(before, after))
-        (void)json_array_append_new(json_array_size(field_at(after, "tokens")) == 0
-                                        ? revocation->ended
-                                        : revocation->reduced,
-                                    json_string(name));
+        json_array_append_new(json_array_size(field_at(after, "tokens")) == 0 ? revocation->ended
+                                                                              : revocation->reduced,
+                              json_string(name));
     else if (strcmp(text_of(stored, "by"), revocation->name) == 0 ||
              strcmp(text_of(stored, "by"), revocation->user) == 0)
-        (void)json_array_append_new(revocation->remaining, json_string(name));
+        json_array_append_new(revocation->remaining, json_string(name));
 }
 
 /* Returns the effects of a revocation, or responds with 404 and returns NULL. It covers both the
@@ -435,13 +434,12 @@ static json_t *plan_revocation(struct api_request *request)
         const uint64_t id = oidc_user_find(api, buf_text(&user)).id;
         creators_add(&revocation.ids, id);
         access_alias(id, &alias);
-        (void)json_object_update_new(
+        json_object_update_new(
             plan, json_pack("{s:s, s:s}", "user", buf_text(&user), "alias", buf_text(&alias)));
     }
     CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX)
         note_dependent(&revocation, object);
-    (void)json_object_update_new(plan,
-                                 json_pack("{s:o, s:o, s:o}", "ended", revocation.ended, "reduced",
+    json_object_update_new(plan, json_pack("{s:o, s:o, s:o}", "ended", revocation.ended, "reduced",
                                            revocation.reduced, "remaining", revocation.remaining));
     return plan;
 }
@@ -498,7 +496,7 @@ static void write_restored(struct api_request *request, const json_t *entry, con
     char key[ACCESS_KEY_BYTES];
     buf_auto_t text = BUF_INIT;
     json_t *credential = field_at(entry, "value");
-    (void)json_object_set(credential, "tokens", tokens);
+    json_object_set(credential, "tokens", tokens);
     struct access_creators ids = credential_ids(request->name, credential);
     const struct access_creators others = credential_ids(request->name, current);
     for (size_t i = 0; i < others.count && model_entry_has_same_role(credential, current); i++)
@@ -524,7 +522,7 @@ static void restore_tokens(struct api_request *request, const json_t *entry, boo
     remove_expired_tokens(tokens, now_wall_ms);
     remove_expired_tokens(field_at(current, "tokens"), now_wall_ms);
     const size_t missing_count = json_array_size(tokens);
-    (void)json_array_extend(tokens, field_at(current, "tokens"));
+    json_array_extend(tokens, field_at(current, "tokens"));
     if (credentials_expiry(saved) <= now_wall_ms)
         entry_respond(request, "omitted: it has expired");
     else if (missing_count == 0 && is_known)
@@ -568,9 +566,9 @@ static void add_server(json_t *servers, const struct core_member *member)
         return;
     struct address address = {.port = record->api_port};
     memcpy(address.ip, record->address.ip, sizeof(address.ip));
-    (void)json_array_append_new(
-        servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name), "address",
-                           address_format(&address, text), "self", (int)member->self));
+    json_array_append_new(servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name),
+                                             "address", address_format(&address, text), "self",
+                                             (int)member->self));
 }
 
 void servers_handle(struct api_request *request)

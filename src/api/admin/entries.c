@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
@@ -30,8 +31,7 @@ static const char *record_key(const char *cluster, const char *type, const char 
 {
     uint64_t hash = hash64(cluster, strnlen(cluster, MODEL_BACKUP_CLUSTER_CHARS), 0);
     hash = hash64(name, strlen(name), hash64(type, strlen(type), hash));
-    (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64,
-                   hash);
+    snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64, hash);
     return ret_key;
 }
 
@@ -74,7 +74,7 @@ void entry_write(struct api_request *request, const struct core_request *write)
 void entry_restore_record(struct api_request *request)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), MODEL_BACKUP_RESTORED_PREFIX "%.16s", request->name);
+    TEXT_FORMAT(key, MODEL_BACKUP_RESTORED_PREFIX "%.16s", request->name);
     if (strlen(request->name) != 16 || strspn(request->name, "0123456789abcdef") != 16)
         respond_error(request, ERROR_INVALID, "the name of a record is 16 hexadecimal digits");
     else
@@ -92,15 +92,15 @@ void entry_defer_node(struct api_request *request)
     if (body == NULL)
         return;
     if (!model_key_set(&node, MODEL_KIND_NODE, "", request->name))
-        (void)error_set(&error, ERROR_INVALID, "the name of the node is invalid");
+        error_set(&error, ERROR_INVALID, "the name of the node is invalid");
     if (error.code != ERROR_NONE || model_node_check_edits(field_at(body, "value"), &error) < 0) {
         respond_error(request, error.code, error.message);
         return;
     }
-    (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", node.name);
+    TEXT_FORMAT(key, MODEL_BACKUP_NODE_PREFIX "%s", node.name);
     /* The time also makes a repeated restore a new version. */
-    (void)json_object_set_new(field_at(body, "value"), "time",
-                              json_integer((json_int_t)api_now(request->api).wall_ms));
+    json_object_set_new(field_at(body, "value"), "time",
+                        json_integer((json_int_t)api_now(request->api).wall_ms));
     model_json_write(field_at(body, "value"), &text);
     entry_write(request, &(struct core_request){
                              .verb = CORE_APPLY, .key = key, .body = bytes_of_buf(&text)});

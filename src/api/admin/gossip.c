@@ -8,6 +8,7 @@
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "api/host/node.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "metrics/core_stats.h"
 #include "offsite.h"
@@ -16,7 +17,7 @@
 static json_t *id_of(uint64_t node)
 {
     char id[17];
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
+    TEXT_FORMAT(id, "%016" PRIx64, node);
     return json_string(id);
 }
 
@@ -24,7 +25,7 @@ static json_t *id_of(uint64_t node)
 static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_ms_t at_boot_ms)
 {
     if (at_boot_ms != 0)
-        (void)json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
+        json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
 }
 
 static void add_member(struct api *api, json_t *items, const struct core_member *member)
@@ -34,10 +35,10 @@ static void add_member(struct api *api, json_t *items, const struct core_member 
     boot_ms_t now_boot_ms = api_now(api).boot_ms;
     json_t *accusers = json_array();
     for (size_t i = 0; i < member->accusers_count; i++)
-        (void)json_array_append_new(accusers, id_of(member->accusers[i]));
+        json_array_append_new(accusers, id_of(member->accusers[i]));
     address.port = member->record->address.port;
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    (void)address_format(&address, text);
+    address_format(&address, text);
     json_t *json = json_pack(
         "{s:o, s:o, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:b}", "id", id_of(member->node),
         "name", present_text(member->record->name), "address", text, "state",
@@ -57,25 +58,25 @@ static void add_member(struct api *api, json_t *items, const struct core_member 
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",
                 now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);
-    (void)json_object_set_new(json, "evictable", json_boolean(member->evictable));
+    json_object_set_new(json, "evictable", json_boolean(member->evictable));
     if (member->name_shared)
-        (void)json_object_set_new(json, "nameShared", json_true());
-    (void)json_array_append_new(items, json);
+        json_object_set_new(json, "nameShared", json_true());
+    json_array_append_new(items, json);
 }
 
 static void add_counter(void *user, const struct api_counter *counter)
 {
-    (void)json_object_set_new(user, counter->name, json_integer((json_int_t)counter->value));
+    json_object_set_new(user, counter->name, json_integer((json_int_t)counter->value));
 }
 
 /* Adds a counter with a name such as "datagrams_replayed" or "streams_bad_version". */
 static void add_reason(json_t *rejected, const char *what, const char *reason, uint64_t count)
 {
     char name[96];
-    (void)snprintf(name, sizeof(name), "%s_%s", what, reason);
+    TEXT_FORMAT(name, "%s_%s", what, reason);
     for (char *c = name; *c != '\0'; c++)
         *c = *c == ' ' || *c == '-' ? '_' : *c;
-    (void)json_object_set_new(rejected, name, json_integer((json_int_t)count));
+    json_object_set_new(rejected, name, json_integer((json_int_t)count));
 }
 
 static void add_rejected(void *user, const struct api_rejections *rejected)
@@ -102,7 +103,7 @@ static json_t *rejected_of(const struct api_host *host, const struct core_stats 
 
 static void add_key(void *user, uint8_t key_id, bool primary)
 {
-    (void)json_array_append_new(
+    json_array_append_new(
         user, json_pack("{s:I, s:b}", "id", (json_int_t)key_id, "primary", (int)primary));
 }
 
@@ -115,8 +116,8 @@ static json_t *protocol_of(const struct core_stats *stats)
         buf_clear(&key);
         for (const char *c = info->name; *c != '\0'; c++) /* "probes_sent" becomes "probesSent". */
             buf_append_byte(&key, (uint8_t)(*c == '_' ? toupper(*++c) : *c));
-        (void)json_object_set_new(protocol, buf_text(&key),
-                                  json_integer((json_int_t)stat_info_value(info, stats)));
+        json_object_set_new(protocol, buf_text(&key),
+                            json_integer((json_int_t)stat_info_value(info, stats)));
     }
     return protocol;
 }
@@ -128,9 +129,9 @@ static json_t *clock_of(const struct core *core)
     json_t *json = json_pack("{s:I, s:i, s:b}", "aheadMs", (json_int_t)clocks.ahead_ms, "peers",
                              (int)clocks.peers_count, "writesRejected", (int)clocks.rejects_writes);
     if (clocks.last_writer != 0)
-        (void)json_object_set_new(json, "lastWriterAhead",
-                                  json_pack("{s:o, s:I}", "node", id_of(clocks.last_writer),
-                                            "aheadMs", (json_int_t)clocks.last_ahead_ms));
+        json_object_set_new(json, "lastWriterAhead",
+                            json_pack("{s:o, s:I}", "node", id_of(clocks.last_writer), "aheadMs",
+                                      (json_int_t)clocks.last_ahead_ms));
     return json;
 }
 
@@ -140,9 +141,9 @@ static json_t *limits_of(const struct api_host *host)
     json_t *json = json_object();
     host->metrics->measure_limits(host->context, &limits);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
-        (void)json_object_set_new(json, limit_info(limit)->name,
-                                  json_pack("{s:I, s:I}", "used", (json_int_t)limits.of[limit].used,
-                                            "max", (json_int_t)limits.of[limit].max));
+        json_object_set_new(json, limit_info(limit)->name,
+                            json_pack("{s:I, s:I}", "used", (json_int_t)limits.of[limit].used,
+                                      "max", (json_int_t)limits.of[limit].max));
     return json;
 }
 
@@ -153,10 +154,10 @@ static json_t *roster_of(struct api *api)
     json_t *items = json_array();
     char name[256];
     for (size_t i = 0, count = core_voters(api->host.core, voters); i < count; i++)
-        (void)json_array_append_new(items, json_pack("{s:s, s:b, s:b}", "name",
-                                                     nodes_name(api, voters[i].node, name),
-                                                     "handsOver", (int)voters[i].hands_over,
-                                                     "essential", (int)voters[i].is_essential));
+        json_array_append_new(items, json_pack("{s:s, s:b, s:b}", "name",
+                                               nodes_name(api, voters[i].node, name), "handsOver",
+                                               (int)voters[i].hands_over, "essential",
+                                               (int)voters[i].is_essential));
     core_voter_notice(api->host.core, &notice);
     return json_pack("{s:o, s:s}", "voters", items, "notice", buf_text(&notice));
 }
@@ -174,8 +175,8 @@ void gossip_handle(struct api_request *request)
         add_member(api, members, member);
     host->metrics->each_counter(host->context, add_counter, net);
     host->keys->each(host->context, add_key, keys);
-    (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
-    (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
+    TEXT_FORMAT(digest, "%016" PRIx64, stats.digest_root);
+    TEXT_FORMAT(view, "%016" PRIx64, stats.members_hash);
     respond_json(
         request, 200,
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"

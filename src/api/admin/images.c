@@ -19,7 +19,7 @@ static void add_image(void *user, const struct api_image *image)
                              (json_int_t)image->size_bytes, "containers",
                              (int)image->containers_count, "prefetched", (int)image->is_prefetched,
                              "loadedAt", present_time(image->loaded_wall_ms));
-    (void)json_array_append_new(items, item);
+    json_array_append_new(items, item);
 }
 
 void images_list(struct api_request *request)
@@ -80,7 +80,7 @@ static json_t *lines_of(const char *text)
     json_t *list = json_array();
     while (*text != '\0') {
         size_t size_bytes = strcspn(text, "\n");
-        (void)json_array_append_new(list, json_stringn(text, size_bytes));
+        json_array_append_new(list, json_stringn(text, size_bytes));
         text += size_bytes + (text[size_bytes] == '\n');
     }
     return list;
@@ -125,8 +125,8 @@ void images_load_begin(struct api_request *request)
     const char *namespace_name = images_namespace(request);
     if (namespace_name != NULL &&
         (!namespace_exists(api, namespace_name) || namespace_is_terminating(api, namespace_name)))
-        (void)error_set(&load->error, ERROR_NOT_FOUND,
-                        "namespace %s does not exist or is being deleted", namespace_name);
+        error_set(&load->error, ERROR_NOT_FOUND, "namespace %s does not exist or is being deleted",
+                  namespace_name);
     else if ((namespace_name != NULL && core_require_majority(api->host.core, &load->error) < 0) ||
              api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
                                           &load->error) < 0)
@@ -155,9 +155,8 @@ static void on_name_removed(void *user, enum error_code code, const char *messag
 {
     struct error error = ERROR_INIT;
     const char *name = request_query(user, "image");
-    (void)object;
     if (code != ERROR_NONE)
-        (void)error_set(&error, code, "%s", message);
+        error_set(&error, code, "%s", message);
     on_removed(user, name, 0, code != ERROR_NONE ? &error : NULL);
 }
 

@@ -29,9 +29,9 @@ struct key_clients {
 static void add_key_client(struct key_clients *clients, const char *kind,
                            const char *namespace_name, const char *name, json_t *reason)
 {
-    (void)json_array_append_new(clients->items,
-                                json_pack("{s:s, s:s, s:s, s:o}", "kind", kind, "namespace",
-                                          namespace_name, "name", name, "reason", reason));
+    json_array_append_new(clients->items,
+                          json_pack("{s:s, s:s, s:s, s:o}", "kind", kind, "namespace",
+                                    namespace_name, "name", name, "reason", reason));
 }
 
 /* ---- Stored objects */
@@ -99,10 +99,10 @@ static void merge_seen_clients(void *state, const json_t *response)
         if (before == NULL && json_object_size(all) == KEY_CLIENTS_SEEN_MAX)
             is_truncated = true;
         else if (field_number(seen, "at", 0) > field_number(before, "at", 0))
-            (void)json_object_set(all, key, seen);
+            json_object_set(all, key, seen);
     }
-    (void)json_object_set_new(state, "truncated", json_boolean(is_truncated));
-    (void)json_object_set_new(state, "nodes", json_integer(field_number(state, "nodes", 0) + 1));
+    json_object_set_new(state, "truncated", json_boolean(is_truncated));
+    json_object_set_new(state, "nodes", json_integer(field_number(state, "nodes", 0) + 1));
 }
 
 /* ---- Handlers */

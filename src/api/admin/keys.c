@@ -44,17 +44,17 @@ static void add_holder(struct ring_view *view, const struct core_member *member)
     if (member->banned || member->status == CORE_MEMBER_LEFT)
         return;
     if (!is_live) {
-        (void)json_array_append_new(view->unreachable, present_text(record->name));
+        json_array_append_new(view->unreachable, present_text(record->name));
         return;
     }
     view->settled = view->settled && record->keys_count == view->keys_count;
     for (size_t i = 0; i < view->keys_count; i++) {
         uint64_t fingerprint = view->keys[i].fingerprint;
         bool has = holds(record, fingerprint);
-        (void)json_array_append_new(has ? view->confirmed[i] : view->missing[i],
-                                    present_text(record->name));
+        json_array_append_new(has ? view->confirmed[i] : view->missing[i],
+                              present_text(record->name));
         if (record->keys_count > 0 && record->keys[0] == fingerprint)
-            (void)json_array_append_new(view->sealing[i], present_text(record->name));
+            json_array_append_new(view->sealing[i], present_text(record->name));
         view->settled = view->settled && i < record->keys_count && record->keys[i] == fingerprint;
     }
 }
@@ -82,14 +82,14 @@ static json_t *present_ring(struct api *api)
     CORE_MEMBERS_FOREACH (member, core)
         add_holder(&view, member);
     for (size_t i = 0; i < view.keys_count; i++)
-        (void)json_array_append_new(
-            keys,
-            json_pack("{s:I, s:s, s:o, s:o, s:o, s:o}", "id", (json_int_t)view.keys[i].id, "state",
-                      view.keys[i].seals  ? "sealing"
-                      : view.keys[i].used ? "opening"
-                                          : "installed",
-                      "created", present_time(view.keys[i].created_wall_ms), "confirmed",
-                      view.confirmed[i], "missing", view.missing[i], "sealing", view.sealing[i]));
+        json_array_append_new(keys, json_pack("{s:I, s:s, s:o, s:o, s:o, s:o}", "id",
+                                              (json_int_t)view.keys[i].id, "state",
+                                              view.keys[i].seals  ? "sealing"
+                                              : view.keys[i].used ? "opening"
+                                                                  : "installed",
+                                              "created", present_time(view.keys[i].created_wall_ms),
+                                              "confirmed", view.confirmed[i], "missing",
+                                              view.missing[i], "sealing", view.sealing[i]));
     return json_pack("{s:s, s:o, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "authorities",
                      present_authorities(api), "unreachable", view.unreachable, "settled",
                      view.settled && core_other_keys_are_settled(core));
@@ -110,7 +110,6 @@ struct step {
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct api_request *request = request_resume(user);
-    (void)object;
     if (request == NULL)
         return;
     const struct step *step = request->pending.state;
@@ -119,8 +118,8 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
         return;
     }
     json_t *ring = present_ring(request->api);
-    (void)json_object_set_new(ring, "id", json_integer(step->key_id));
-    (void)json_object_set_new(ring, "renewed", json_boolean(step->renewed));
+    json_object_set_new(ring, "id", json_integer(step->key_id));
+    json_object_set_new(ring, "renewed", json_boolean(step->renewed));
     respond_json(request, 200, ring);
 }
 
@@ -165,7 +164,6 @@ static bool confirm_lockout(struct api_request *request)
 
 static void renew_authority(struct api_request *request, const struct core_request *given)
 {
-    (void)given;
     struct api *api = request->api;
     struct wire_ring_key key;
     if (!authority_is_exposed(api)) {
@@ -189,7 +187,6 @@ static void overlap_authorities(struct api_request *request, const struct core_r
     const struct core_request core_request = {
         .verb = step.action == AUTHORITY_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_USE,
         .ring_key = &key};
-    (void)given;
     if (step.action == AUTHORITY_INSTALL)
         api->host.keys->generate(api->host.context, &key);
     key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
@@ -210,7 +207,6 @@ static void retire_authorities(struct api_request *request, const struct core_re
 
 static void reseal(struct api_request *request, const struct core_request *given)
 {
-    (void)given;
     struct wire_ring_key key;
     struct core_request core_request = {.ring_key = &key, .force = true};
     enum reseal_step step = reseal_next(request->api, &key);
@@ -220,7 +216,7 @@ static void reseal(struct api_request *request, const struct core_request *given
         explicit_bzero(&key, sizeof(key));
     } else {
         json_t *ring = present_ring(request->api);
-        (void)json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
+        json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
         respond_json(request, 200, ring);
     }
 }

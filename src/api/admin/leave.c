@@ -25,7 +25,6 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
     struct api_request *request = request_resume(leaving->request);
-    (void)object;
     if (request != NULL && code == ERROR_NONE)
         respond_json(request, 200,
                      json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));

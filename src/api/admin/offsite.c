@@ -7,6 +7,7 @@
 #include "api/host/backup.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -82,9 +83,9 @@ void offsite_status(struct api_request *request)
                           model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
         struct core_backup backup;
         if (core_backup_of_volume(api->host.core, pvc, &backup) && !backup.is_excluded)
-            (void)json_array_append_new(items, describe(api, &plan, &backup));
+            json_array_append_new(items, describe(api, &plan, &backup));
         else if (has_driver(api->host.core, pvc))
-            (void)json_array_append_new(omitted, json_string(pvc->key));
+            json_array_append_new(omitted, json_string(pvc->key));
     }
     json_auto_t *settings =
         model_body_parse(core_get(api->host.core, MODEL_BACKUP_SETTINGS_KEY)->body);
@@ -126,7 +127,7 @@ static void request_task(struct api_request *request, enum model_backup_task tas
     if (!read_plan(request, &plan))
         return;
     /* The version identifies the request, and only a new body gets a new version. */
-    (void)snprintf(body, sizeof(body), "{\"after\":\"%" PRIu64 "\"}", plan.requests[task]);
+    TEXT_FORMAT(body, "{\"after\":\"%" PRIu64 "\"}", plan.requests[task]);
     const struct core_request core_request = {.verb = CORE_APPLY,
                                               .key = model_backup_request_key(task),
                                               .body = bytes_of_string(body),
@@ -190,7 +191,6 @@ void offsite_start_operation(struct api_request *request)
 
 static void ignore_companion(void *context, const char *pvc_key)
 {
-    (void)context, (void)pvc_key;
 }
 
 void offsite_check_placement(struct api_request *request)

@@ -7,6 +7,7 @@
 #include "auth/oidc_users.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "entries.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
@@ -34,7 +35,7 @@ static void restore_provider(struct api_request *request, bool is_recorded)
     json_auto_t *entry = entry_read(request);
     if (entry == NULL)
         return;
-    (void)snprintf(key, sizeof(key), PROVIDER_PREFIX "%s", request->name);
+    TEXT_FORMAT(key, PROVIDER_PREFIX "%s", request->name);
     model_json_write(field_at(entry, "value"), &body);
     const bool is_settings = strcmp(key, OIDC_KEY) == 0;
     const struct store_object *current = core_get(core, key);

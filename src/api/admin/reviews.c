@@ -19,10 +19,10 @@ static json_t *begin(struct api_request *request, const char *kind, json_t *spec
         json_pack("{s:s, s:o, s:{}}", "kind", kind, "apiVersion",
                   json_sprintf("%s/%s", request->url.group, request->url.version), "metadata");
     if (request->url.namespace_name[0] != '\0')
-        (void)json_object_set_new(json_object_get(review, "metadata"), "namespace",
-                                  json_string(request->url.namespace_name));
+        json_object_set_new(json_object_get(review, "metadata"), "namespace",
+                            json_string(request->url.namespace_name));
     if (spec != NULL)
-        (void)json_object_set(review, "spec", spec);
+        json_object_set(review, "spec", spec);
     return managed_response(request, spec, review);
 }
 
@@ -83,7 +83,7 @@ void access_review_handle(struct api_request *request)
         return;
     json_t *spec = json_object_get(document, "spec");
     json_t *review = begin(request, "SelfSubjectAccessReview", spec);
-    (void)json_object_set_new(review, "status", verdict_of(request->api, &request->user, spec));
+    json_object_set_new(review, "status", verdict_of(request->api, &request->user, spec));
     respond_json(request, 201, review);
 }
 
@@ -99,7 +99,7 @@ void subject_review_handle(struct api_request *request)
     json_t *review =
         begin(request, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
     access_review_subject(request->api, spec, &user);
-    (void)json_object_set_new(review, "status", verdict_of(request->api, &user, spec));
+    json_object_set_new(review, "status", verdict_of(request->api, &user, spec));
     respond_json(request, 201, review);
 }
 
@@ -119,7 +119,7 @@ static json_t *verbs_of(struct api *api, const struct access_user *user,
                                            .namespace_name = kind->namespaced ? namespace_name : "",
                                            .name = ""};
         if ((i < 3 || kind->writable) && access_may(api, user, &attrs))
-            (void)json_array_append_new(permitted, json_string(verbs[i]));
+            json_array_append_new(permitted, json_string(verbs[i]));
     }
     return permitted;
 }
@@ -131,7 +131,7 @@ void rules_review_handle(struct api_request *request)
         return;
     json_t *spec = json_object_get(document, "spec");
     json_t *review = begin(request, "SelfSubjectRulesReview", NULL);
-    (void)json_object_set_new(review, "spec", json_object()); /* Kubernetes does not echo it. */
+    json_object_set_new(review, "spec", json_object()); /* Kubernetes does not echo it. */
     json_t *rules = json_array();
     const struct model_kind_info *kind = NULL;
     const uint64_t work_max = rbac_index_charge(request->api, 0) + RBAC_WORK_MAX;
@@ -141,15 +141,15 @@ void rules_review_handle(struct api_request *request)
         json_auto_t *verbs =
             verbs_of(request->api, &request->user, kind, field_text(spec, "namespace"));
         if (json_array_size(verbs) > 0)
-            (void)json_array_append_new(rules, json_pack("{s:O, s:[s], s:[s]}", "verbs", verbs,
-                                                         "apiGroups", kind->group, "resources",
-                                                         kind->plural));
+            json_array_append_new(rules,
+                                  json_pack("{s:O, s:[s], s:[s]}", "verbs", verbs, "apiGroups",
+                                            kind->group, "resources", kind->plural));
     }
-    (void)json_object_set_new(review, "status",
-                              json_pack("{s:b, s:o, s:[{s:[s], s:[s, s, s, s]}]}", "incomplete",
-                                        (int)(kind != NULL), "resourceRules", rules,
-                                        "nonResourceRules", "verbs", "get", "nonResourceURLs",
-                                        "/api", "/api/*", "/apis", "/apis/*"));
+    json_object_set_new(review, "status",
+                        json_pack("{s:b, s:o, s:[{s:[s], s:[s, s, s, s]}]}", "incomplete",
+                                  (int)(kind != NULL), "resourceRules", rules, "nonResourceRules",
+                                  "verbs", "get", "nonResourceURLs", "/api", "/api/*", "/apis",
+                                  "/apis/*"));
     respond_json(request, 201, review);
 }
 
@@ -160,8 +160,8 @@ void self_review_handle(struct api_request *request)
     json_t *review = begin(request, "SelfSubjectReview", NULL);
     field_set_time(json_object_get(review, "metadata"), "creationTimestamp",
                    api_now(request->api).wall_ms);
-    (void)json_object_set_new(review, "status",
-                              json_pack("{s:o}", "userInfo", access_present_user(&request->user)));
+    json_object_set_new(review, "status",
+                        json_pack("{s:o}", "userInfo", access_present_user(&request->user)));
     respond_json(request, 201, review);
 }
 
@@ -190,8 +190,7 @@ static json_t *review_token(struct api *api, const json_t *spec)
         json_t *info = access_present_user(&user);
         const json_t *about = json_object_get(claims, "kubernetes.io");
         const char *pod = field_text(about, "pod.name");
-        (void)json_object_set_new(info, "uid",
-                                  json_string(field_text(about, "serviceaccount.uid")));
+        json_object_set_new(info, "uid", json_string(field_text(about, "serviceaccount.uid")));
         if (pod[0] != '\0') {
             access_add_extra(info, "authentication.kubernetes.io/pod-name", pod);
             access_add_extra(info, "authentication.kubernetes.io/pod-uid",
@@ -219,6 +218,6 @@ void token_review_handle(struct api_request *request)
     }
     json_t *spec = json_object_get(document, "spec");
     json_t *review = begin(request, "TokenReview", spec);
-    (void)json_object_set_new(review, "status", review_token(request->api, spec));
+    json_object_set_new(review, "status", review_token(request->api, spec));
     respond_json(request, 201, review);
 }

@@ -16,10 +16,10 @@ static bool is_restorable(const struct model_key *key)
 static bool add_item(void *context, const struct store_object *object)
 {
     struct model_key key;
-    (void)json_array_append_new(context,
-                                json_pack("{s:s, s:b, s:o}", "key", object->key, "restorable",
-                                          model_key_parse(object->key, &key) && is_restorable(&key),
-                                          "created", present_time(object->created_wall_ms)));
+    json_array_append_new(context,
+                          json_pack("{s:s, s:b, s:o}", "key", object->key, "restorable",
+                                    model_key_parse(object->key, &key) && is_restorable(&key),
+                                    "created", present_time(object->created_wall_ms)));
     return true;
 }
 

@@ -8,6 +8,7 @@
 
 #include "admin.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 
 /* Maximum concurrent traces. Each adds a line of output for every protocol message. */
@@ -38,10 +39,10 @@ static json_t *event_of(struct api *api, const struct api_event *event)
                              present_text(bytes_of_string(event->text)));
     if (event->node == 0)
         return json;
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, event->node);
-    (void)json_object_set_new(json, "id", json_string(id));
+    TEXT_FORMAT(id, "%016" PRIx64, event->node);
+    json_object_set_new(json, "id", json_string(id));
     const char *known = nodes_name(api, event->node, name);
-    (void)json_object_set_new(json, "peer", present_text(bytes_of_string(known)));
+    json_object_set_new(json, "peer", present_text(bytes_of_string(known)));
     return json;
 }
 
@@ -103,7 +104,7 @@ static uint64_t find_node(const struct core *core, const char *name)
     uint64_t node = 0;
     CORE_MEMBERS_FOREACH (member, core) {
         char id[17];
-        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        TEXT_FORMAT(id, "%016" PRIx64, member->node);
         if (bytes_equal_string(member->record->name, name) || strcmp(id, name) == 0)
             node = member->node;
         if (node != 0 && member->status == CORE_MEMBER_ALIVE)

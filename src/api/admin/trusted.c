@@ -18,10 +18,10 @@ struct trusted_listing {
 static void add_trusted(const struct trusted_listing *listing, const char *name, const char *reason,
                         bool is_tenant)
 {
-    (void)json_array_append_new(listing->items,
-                                json_pack("{s:s, s:s, s:s, s:b}", "name", name, "namespace",
-                                          listing->scope, "reason", reason, "suspended",
-                                          is_tenant && listing->excludes_tenants));
+    json_array_append_new(listing->items,
+                          json_pack("{s:s, s:s, s:s, s:b}", "name", name, "namespace",
+                                    listing->scope, "reason", reason, "suspended",
+                                    is_tenant && listing->excludes_tenants));
 }
 
 static void add_trusted_subject(void *context, struct rbac_subject subject, const char *binding)

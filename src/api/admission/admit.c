@@ -8,6 +8,7 @@
 #include "autoscaling/rescaler.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -49,8 +50,8 @@ static void attributes_init(struct attributes *attributes, const struct api_requ
         return;
     attributes->request.kind = subresource->kind;
     if (subresource->group[0] != '\0') {
-        (void)snprintf(attributes->kind_api_version, sizeof(attributes->kind_api_version), "%s/%s",
-                       subresource->group, subresource->version);
+        TEXT_FORMAT(attributes->kind_api_version, "%s/%s", subresource->group,
+                    subresource->version);
         attributes->request.kind_api_version = attributes->kind_api_version;
     }
 }
@@ -91,7 +92,7 @@ struct admission_chain *admit_start(struct api_request *request, unsigned phases
     if (strcmp(operation, "CONNECT") != 0)
         described->options = admit_write_options(request, operation);
     if (kind->standalone && object == NULL && request->url.name[0] != '\0')
-        (void)json_object_set_new(
+        json_object_set_new(
             described->options, "gracePeriodSeconds",
             json_integer(delete_grace_s(
                 old_object, field_number(described->options, "gracePeriodSeconds", -1))));
@@ -117,12 +118,12 @@ static bool ignores_status(const struct api_request *request)
 static json_t *lasting_part(const struct api_request *request, json_t *object)
 {
     json_t *part = json_copy(object), *metadata = json_copy(json_object_get(object, "metadata"));
-    (void)json_object_del(metadata, "resourceVersion");
-    (void)json_object_del(metadata, "managedFields");
-    (void)json_object_set_new(part, "metadata", metadata);
-    (void)json_object_del(part, "shoal");
+    json_object_del(metadata, "resourceVersion");
+    json_object_del(metadata, "managedFields");
+    json_object_set_new(part, "metadata", metadata);
+    json_object_del(part, "shoal");
     if (ignores_status(request))
-        (void)json_object_del(part, "status");
+        json_object_del(part, "status");
     return part;
 }
 
@@ -132,8 +133,7 @@ bool admit_accepts(struct api_request *request, json_t *failure, const json_t *w
         respond_warning(request, json_text(warning));
     if (field_number(failure, "details.retryAfterSeconds", 0) > 0) {
         char seconds[24];
-        (void)snprintf(seconds, sizeof(seconds), "%" PRId64,
-                       field_number(failure, "details.retryAfterSeconds", 0));
+        TEXT_FORMAT(seconds, "%" PRId64, field_number(failure, "details.retryAfterSeconds", 0));
         respond_header(request, "Retry-After", seconds);
     }
     if (failure != NULL)
@@ -171,10 +171,9 @@ static bool take_mutation(struct api_request *request, const json_t *mutated, js
         return false;
     }
     json_t *copy = model_json_copy(mutated), *metadata = json_object_get(copy, "metadata");
-    (void)json_object_del(metadata, "resourceVersion");
-    (void)json_object_set(metadata, "resourceVersion",
-                          field_at(*object, "metadata.resourceVersion"));
-    (void)json_object_set(metadata, "namespace", field_at(*object, "metadata.namespace"));
+    json_object_del(metadata, "resourceVersion");
+    json_object_set(metadata, "resourceVersion", field_at(*object, "metadata.resourceVersion"));
+    json_object_set(metadata, "namespace", field_at(*object, "metadata.namespace"));
     json_decref(*object);
     *object = copy;
     return true;
@@ -214,13 +213,13 @@ void admit_complete(const struct api_request *request, json_t *body)
 {
     struct attributes attributes;
     attributes_init(&attributes, request, "");
-    (void)json_object_set_new(body, "kind", json_string(attributes.request.kind));
-    (void)json_object_set_new(body, "apiVersion", json_string(attributes.request.kind_api_version));
+    json_object_set_new(body, "kind", json_string(attributes.request.kind));
+    json_object_set_new(body, "apiVersion", json_string(attributes.request.kind_api_version));
     if (!json_is_object(json_object_get(body, "metadata")))
-        (void)json_object_set_new(body, "metadata", json_object());
+        json_object_set_new(body, "metadata", json_object());
     if (request->subject.kind->namespaced)
-        (void)json_object_set_new(json_object_get(body, "metadata"), "namespace",
-                                  json_string(request->url.namespace_name));
+        json_object_set_new(json_object_get(body, "metadata"), "namespace",
+                            json_string(request->url.namespace_name));
 }
 
 bool admit_subresource(struct write *write, json_t **body, json_t *old_object)
@@ -231,8 +230,8 @@ bool admit_subresource(struct write *write, json_t **body, json_t *old_object)
     /* Handlers act on the object in the URL, so webhooks must see its name. A Namespace's handler
      * compares the two names itself. */
     if (field_text(*body, "metadata.name")[0] == '\0' || !kind->defines_namespace)
-        (void)json_object_set_new(json_object_get(*body, "metadata"), "name",
-                                  json_string(request->url.name));
+        json_object_set_new(json_object_get(*body, "metadata"), "name",
+                            json_string(request->url.name));
     write->is_admitted = admit_objects(write, BOTH_PHASES, body, old_object);
     return write->is_admitted;
 }

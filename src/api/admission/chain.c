@@ -167,7 +167,7 @@ void admission_warn(struct admission_chain *chain, const char *text)
         if (strcmp(json_text(warning), text) == 0)
             return;
     if (text[0] != '\0' && json_array_size(warnings) < WARNINGS_MAX)
-        (void)json_array_append_new(
+        json_array_append_new(
             warnings,
             present_text((struct bytes){(const uint8_t *)text, strnlen(text, WARNING_BYTES_MAX)}));
 }
@@ -237,7 +237,7 @@ struct admission_chain *admission_start(struct api *api, unsigned phases,
         &own->operation,        &own->api_version, &own->resource,       &own->subresource,
         &own->kind_api_version, &own->kind,        &own->namespace_name, &own->name};
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
-        (void)json_array_append_new(chain->strings, present_text(bytes_of_string(*strings[i])));
+        json_array_append_new(chain->strings, present_text(bytes_of_string(*strings[i])));
         *strings[i] = json_text(json_array_get(chain->strings, i));
     }
     own->object = json_incref(request->object);

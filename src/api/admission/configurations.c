@@ -68,8 +68,8 @@ static void add_webhooks(json_t *items, const struct store_object *object)
 {
     json_auto_t *configuration = model_body_parse(object->body);
     JSON_ARRAY_FOREACH (item, json_object_get(configuration, "webhooks")) {
-        (void)json_object_set(item, "configuration", field_at(configuration, "metadata.name"));
-        (void)json_array_append(items, item);
+        json_object_set(item, "configuration", field_at(configuration, "metadata.name"));
+        json_array_append(items, item);
     }
 }
 

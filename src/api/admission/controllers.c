@@ -11,6 +11,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "chain.h"
 #include "defaults.h"
 #include "lookup/lookup.h"
@@ -97,11 +98,11 @@ static void start(struct creation *creation, enum admission_phase phase, admissi
     if (kind->standalone)
         pod_defaults_add(api, creation->key.namespace_name, json_object_get(object, "spec"));
     present_implied(kind, object);
-    (void)json_object_set_new(object, "status", json_object());
+    json_object_set_new(object, "status", json_object());
     model_status_normalize(kind->api_version, kind->name, object);
     if (phase == ADMISSION_VALIDATE)
-        (void)json_object_set_new(json_object_get(object, "metadata"), "name",
-                                  json_string(creation->key.name));
+        json_object_set_new(json_object_get(object, "metadata"), "name",
+                            json_string(creation->key.name));
     const struct model_admission_request request = {
         .operation = "CREATE",
         .api_version = kind->api_version,
@@ -153,10 +154,9 @@ static void load(struct creation *creation, json_t *json, struct buf *problem)
                                        .namespace_name = creation->key.namespace_name};
     struct model_issues issues;
     struct model_object object;
-    (void)json_object_del(json, "shoal");
-    (void)json_object_del(json, "status");
-    (void)json_object_set_new(json_object_get(json, "metadata"), "name",
-                              json_string(creation->key.name));
+    json_object_del(json, "shoal");
+    json_object_del(json, "status");
+    json_object_set_new(json_object_get(json, "metadata"), "name", json_string(creation->key.name));
     if (path.kind->standalone)
         pod_defaults_remove(api, path.namespace_name, NULL, json_object_get(json, "spec"));
     limitranges_complete(api, &path, json);
@@ -253,8 +253,7 @@ void api_admit(struct api *api, const struct effect *effect)
     }
     if (!model_key_parse((const char *)effect->key.data, &key))
         return;
-    (void)snprintf(user.name, sizeof(user.name), TOKEN_ACCOUNT "kube-system:%s",
-                   (const char *)effect->text.data);
+    TEXT_FORMAT(user.name, TOKEN_ACCOUNT "kube-system:%s", (const char *)effect->text.data);
     creation = MEM_NEW(struct creation);
     *creation = (struct creation){.api = api,
                                   .ticket = effect->request,

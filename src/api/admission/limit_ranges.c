@@ -26,9 +26,8 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
         if (before != NULL)
             model_limitrange_keep(before, path->kind, json);
     }
-    (void)model_key_prefix(&model_kind_limitrange,
-                           namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT,
-                           prefix);
+    model_key_prefix(&model_kind_limitrange,
+                     namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT, prefix);
     CORE_OBJECTS_FOREACH (stored, api->host.core, prefix) {
         json_auto_t *range = model_body_parse(stored->body);
         model_limitrange_complete(range, path->kind, json);
@@ -40,7 +39,7 @@ void limitranges_check(struct api *api, const struct model_object *object,
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     json_auto_t *json = json_incref(object->tree);
-    (void)model_key_prefix(&model_kind_limitrange, object->key.namespace_name, prefix);
+    model_key_prefix(&model_kind_limitrange, object->key.namespace_name, prefix);
     CORE_OBJECTS_FOREACH (stored, api->host.core, prefix) {
         json_auto_t *range = model_body_parse(stored->body);
         if (json == NULL)
@@ -64,12 +63,11 @@ bool limitrange_choose(struct api_request *request, const struct resource_path *
 {
     char name[MODEL_UID_TEXT_BYTES];
     uint8_t uid[16];
-    (void)path;
     if (field_text(json, "metadata.name")[0] != '\0')
         return true;
     const uint64_t words[4] = {request->write->seed, request->arrived_wall_ms};
     model_uid_generate(words, 0, uid);
-    (void)json_object_set_new(json_object_get(json, "metadata"), "name",
-                              json_string(model_uid_format(uid, name)));
+    json_object_set_new(json_object_get(json, "metadata"), "name",
+                        json_string(model_uid_format(uid, name)));
     return true;
 }

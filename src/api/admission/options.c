@@ -11,7 +11,7 @@ static void add_text(const struct api_request *request, const char *name, json_t
 {
     const char *value = request_query(request, name);
     if (value != NULL && value[0] != '\0' && json_object_get(options, name) == NULL)
-        (void)json_object_set_new(options, name, json_string(value));
+        json_object_set_new(options, name, json_string(value));
 }
 
 /* Adds all values of a parameter as a list. */
@@ -22,11 +22,11 @@ static void add_list(const struct api_request *request, const char *name, bool i
     for (size_t i = 0; i < request->queries_count; i++) {
         const char *value = request->queries[i].value;
         if (strcmp(request->queries[i].name, name) == 0)
-            (void)json_array_append_new(list, is_numeric ? json_integer(strtol(value, NULL, 10))
-                                                         : json_string(value));
+            json_array_append_new(list, is_numeric ? json_integer(strtol(value, NULL, 10))
+                                                   : json_string(value));
     }
     if (json_array_size(list) > 0)
-        (void)json_object_set(options, name, list);
+        json_object_set(options, name, list);
 }
 
 static void add_delete_options(struct api_request *request, json_t *options)
@@ -37,10 +37,10 @@ static void add_delete_options(struct api_request *request, json_t *options)
     /* The handler has parsed the body before, so this cannot fail. */
     json_auto_t *body = request->body.size_bytes > 0 ? body_document(request) : NULL;
     if (grace_s != NULL && grace_s[0] != '\0')
-        (void)json_object_set_new(options, names[0], json_integer(strtol(grace_s, NULL, 10)));
+        json_object_set_new(options, names[0], json_integer(strtol(grace_s, NULL, 10)));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (!json_is_null(json_object_get(body, names[i])))
-            (void)json_object_set(options, names[i], json_object_get(body, names[i]));
+            json_object_set(options, names[i], json_object_get(body, names[i]));
     add_text(request, "propagationPolicy", options);
 }
 
@@ -60,7 +60,7 @@ json_t *admit_write_options(struct api_request *request, const char *operation)
         add_text(request, "fieldValidation", options);
     }
     if (dry_run != NULL && dry_run[0] != '\0')
-        (void)json_object_set_new(options, "dryRun", json_pack("[s]", dry_run));
+        json_object_set_new(options, "dryRun", json_pack("[s]", dry_run));
     return options;
 }
 
@@ -73,12 +73,12 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
         buf_auto_t path = BUF_INIT;
         (void)percent_unescape(&path, escaped, false);
         if (path.size_bytes > 0)
-            (void)json_object_set_new(options, "path", present_text(bytes_of_buf(&path)));
+            json_object_set_new(options, "path", present_text(bytes_of_buf(&path)));
         return options;
     }
     for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
         if (request_flag(request, flags[i]))
-            (void)json_object_set_new(options, flags[i], json_true());
+            json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
     /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. */
     if (request_query(request, "copy") == NULL && strcmp(request->url.subresource, "build") != 0)

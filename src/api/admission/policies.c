@@ -297,10 +297,10 @@ static void finish(struct admission_chain *chain, const struct progress *progres
 {
     admission_forbid(chain, buf_text(&progress->denial));
     json_t *failure = chain->result.failure;
-    (void)json_object_set_new(failure, "code", json_integer(progress->code));
-    (void)json_object_set_new(failure, "reason", json_string(progress->reason));
-    (void)json_object_set_new(json_object_get(failure, "details"), "causes",
-                              json_pack("[{s:s}]", "message", buf_text(&progress->denial)));
+    json_object_set_new(failure, "code", json_integer(progress->code));
+    json_object_set_new(failure, "reason", json_string(progress->reason));
+    json_object_set_new(json_object_get(failure, "details"), "causes",
+                        json_pack("[{s:s}]", "message", buf_text(&progress->denial)));
 }
 
 static bool run(struct admission_chain *chain)

@@ -24,14 +24,13 @@ static void add_binding(struct api *api, json_t *policies, const struct store_ob
     json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));
     const char *name = field_text(spec, "policyName");
     if (json_object_get(policies, name) == NULL)
-        (void)json_object_set_new(policies, name,
-                                  stored_spec(api, &model_kind_validatingadmissionpolicy, name));
+        json_object_set_new(policies, name,
+                            stored_spec(api, &model_kind_validatingadmissionpolicy, name));
     json_t *policy = json_object_get(policies, name);
     if (policy != NULL)
-        (void)json_array_append_new(api->policy_bindings,
-                                    json_pack("{s:s, s:O, s:O}", "name",
-                                              strrchr(object->key, '/') + 1, "spec", spec, "policy",
-                                              policy));
+        json_array_append_new(api->policy_bindings,
+                              json_pack("{s:s, s:O, s:O}", "name", strrchr(object->key, '/') + 1,
+                                        "spec", spec, "policy", policy));
 }
 
 json_t *policies_bindings(struct api *api)

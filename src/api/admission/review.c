@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
@@ -174,12 +175,12 @@ static json_t *parse(const struct call_result *result, struct error *error)
 {
     json_t *document = NULL;
     if (result->error != NULL)
-        (void)error_set(error, result->error->code, "%s", result->error->message);
+        error_set(error, result->error->code, "%s", result->error->message);
     else if (result->status == 404)
-        (void)error_set(error, ERROR_NOT_FOUND, "the server could not find the requested resource");
+        error_set(error, ERROR_NOT_FOUND, "the server could not find the requested resource");
     else if (result->status < 200 || result->status > 206)
-        (void)error_set(error, ERROR_UNAVAILABLE, "the server responded with the status code %u",
-                        result->status);
+        error_set(error, ERROR_UNAVAILABLE, "the server responded with the status code %u",
+                  result->status);
     else
         document = model_parse_bounded(result->body, RESPONSE_VALUES_MAX, error);
     if (document == NULL)
@@ -239,14 +240,14 @@ void review_start(struct review *review, json_t *object, json_t *old_object)
     api->host.random(api->host.context, words, sizeof(words));
     model_uid_generate(words, 0, uid);
     json_t *request = model_admission_describe(&review->chain->request, review->api_version);
-    (void)json_object_update_new(request, json_pack("{s:s, s:O?, s:O?}", "uid",
-                                                    model_uid_format(uid, review->uid), "object",
-                                                    object, "oldObject", old_object));
+    json_object_update_new(request,
+                           json_pack("{s:s, s:O?, s:O?}", "uid", model_uid_format(uid, review->uid),
+                                     "object", object, "oldObject", old_object));
     json_auto_t *document =
         json_pack("{s:s, s:s, s:o}", "kind", "AdmissionReview", "apiVersion",
                   uses_v1(review) ? REVIEW_V1 : REVIEW_V1BETA1, "request", request);
     model_json_write(document, &body);
-    (void)snprintf(suffix, sizeof(suffix), "?timeout=%ds", (int)timeout_s);
+    TEXT_FORMAT(suffix, "?timeout=%ds", (int)timeout_s);
     review->began_boot_ms = api_now(api).boot_ms;
     review->call = call_start(
         api,

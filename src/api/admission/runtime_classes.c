@@ -49,7 +49,7 @@ void runtime_class_complete(struct api *api, const struct resource_path *path, j
     /* An overhead that the client only sent back follows a change of the class. */
     if ((class != NULL || name[0] == '\0') &&
         json_equal(json_object_get(spec, "overhead"), json_object_get(before, "overhead")))
-        (void)json_object_del(spec, "overhead");
+        json_object_del(spec, "overhead");
     model_runtime_class_apply(class, spec);
 }
 
@@ -80,7 +80,7 @@ bool runtime_class_allows(struct api_request *request, const struct model_object
             "%s \"%s\" is forbidden: pod rejected: its %s must match that of its RuntimeClass",
             kind->plural, object->key.name, conflict != NULL ? conflict : "overhead");
     else if (model_runtime_class_check_handler(class, &error) < 0) {
-        (void)error_prefix(&error, "the pods will not start");
+        error_prefix(&error, "the pods will not start");
         respond_warning(request, error.message);
     }
     return allowed;

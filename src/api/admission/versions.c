@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "custom/custom.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -14,11 +15,10 @@ const struct model_kind_info *versions_find_kind(struct api *api, const char *ap
     char group[MODEL_NAME_CHARS_MAX + 1], name[2 * sizeof(group)];
     const char *slash = strchr(api_version, '/'),
                *version = slash != NULL ? slash + 1 : api_version;
-    (void)snprintf(group, sizeof(group), "%.*s", slash != NULL ? (int)(slash - api_version) : 0,
-                   api_version);
+    TEXT_FORMAT(group, "%.*s", slash != NULL ? (int)(slash - api_version) : 0, api_version);
     if (!model_group_is_custom(group))
         return model_kind_find_resource(group, version, resource);
-    (void)snprintf(name, sizeof(name), "%s.%s", resource, group);
+    TEXT_FORMAT(name, "%s.%s", resource, group);
     const struct definition *definition = definitions_find(api, name);
     const struct model_custom_version *found =
         definition != NULL ? model_definition_version(&definition->model, version) : NULL;
@@ -29,7 +29,7 @@ static void add_unless_own(json_t *list, const char *api_version,
                            const struct model_admission_request *request)
 {
     if (strcmp(api_version, request->api_version) != 0)
-        (void)json_array_append_new(list, json_string(api_version));
+        json_array_append_new(list, json_string(api_version));
 }
 
 json_t *versions_equivalents(struct api *api, const struct model_admission_request *request)
@@ -53,7 +53,7 @@ void versions_set_object(struct admission_chain *chain, json_t *object)
 {
     json_decref(chain->request.object);
     chain->request.object = object;
-    (void)json_object_clear(chain->versions);
+    json_object_clear(chain->versions);
 }
 
 static bool is_in_version(const json_t *object, const char *api_version)
@@ -85,10 +85,10 @@ static void on_converted(void *user, json_t *objects, const char *failure)
     if (objects == NULL)
         admission_fail_internal(chain, "%s", failure);
     else
-        (void)json_object_set_new(
-            chain->versions, field_text(json_array_get(objects, 0), "apiVersion"),
-            json_pack("{s:O*, s:O*}", "new", has_new ? json_array_get(objects, 0) : NULL, "old",
-                      json_array_get(objects, has_new)));
+        json_object_set_new(chain->versions, field_text(json_array_get(objects, 0), "apiVersion"),
+                            json_pack("{s:O*, s:O*}", "new",
+                                      has_new ? json_array_get(objects, 0) : NULL, "old",
+                                      json_array_get(objects, has_new)));
     admission_resume(chain);
 }
 
@@ -127,11 +127,11 @@ bool admission_objects(struct admission_chain *chain, const char *api_version, j
         }
         if (awaits_webhook(chain, kind))
             return false;
-        (void)json_object_set_new(
-            chain->versions, api_version,
-            json_pack("{s:o*, s:o*}", "new",
-                      convert(chain->api, kind, api_version, request->object), "old",
-                      convert(chain->api, kind, api_version, request->old_object)));
+        json_object_set_new(chain->versions, api_version,
+                            json_pack("{s:o*, s:o*}", "new",
+                                      convert(chain->api, kind, api_version, request->object),
+                                      "old",
+                                      convert(chain->api, kind, api_version, request->old_object)));
     }
     *ret_object = json_object_get(json_object_get(chain->versions, api_version), "new");
     *ret_old_object = json_object_get(json_object_get(chain->versions, api_version), "old");

@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "calls/destination.h"
 #include "changes/changes.h"
 #include "model/custom/definition.h"
@@ -112,7 +113,7 @@ static void add_stored(struct api *api, struct extension_list *before,
     extension->spec = spec;
     extension->group = field_text(spec, "group");
     extension->version = field_text(spec, "version");
-    (void)snprintf(extension->key, sizeof(extension->key), "%s", object->key);
+    TEXT_COPY(extension->key, object->key);
     insert(&api->extensions->all, extension);
 }
 
@@ -135,7 +136,6 @@ static struct extension_list *refreshed(struct api *api)
 
 void extensions_note_change(struct api *api, const char *key)
 {
-    (void)key;
     api->extensions->is_stale = true;
     api->host.wake(api->host.context);
 }
@@ -161,7 +161,7 @@ static json_t *only_strings(const json_t *list)
     json_t *strings = json_array();
     JSON_ARRAY_FOREACH (item, list)
         if (json_is_string(item))
-            (void)json_array_append(strings, item);
+            json_array_append(strings, item);
     return strings;
 }
 
@@ -173,11 +173,10 @@ static json_t *read_resource(const json_t *given)
                               "verbs", only_strings(json_object_get(given, "verbs")));
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         if (field_text(given, texts[i])[0] != '\0')
-            (void)json_object_set(entry, texts[i], json_object_get(given, texts[i]));
+            json_object_set(entry, texts[i], json_object_get(given, texts[i]));
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         if (json_array_size(json_object_get(given, lists[i])) > 0)
-            (void)json_object_set_new(entry, lists[i],
-                                      only_strings(json_object_get(given, lists[i])));
+            json_object_set_new(entry, lists[i], only_strings(json_object_get(given, lists[i])));
     return entry;
 }
 
@@ -190,7 +189,7 @@ static json_t *read_resources(struct bytes body)
     json_t *resources = json_is_object(list) ? json_array() : NULL;
     JSON_ARRAY_FOREACH (item, given)
         if (field_text(item, "name")[0] != '\0')
-            (void)json_array_append_new(resources, read_resource(item));
+            json_array_append_new(resources, read_resource(item));
     return resources;
 }
 

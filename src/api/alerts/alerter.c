@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "problems/problems.h"
@@ -195,7 +196,7 @@ void api_post_alert(struct api *api, const struct effect *effect)
     struct post *post = MEM_NEW(struct post);
     *post = (struct post){
         .api = api, .work = {.run = start_post, .state = post}, .ticket = effect->request};
-    (void)snprintf(post->key, sizeof(post->key), "%s", (const char *)effect->key.data);
+    TEXT_COPY(post->key, (const char *)effect->key.data);
     buf_append_bytes(&post->body, effect->body);
     LIST_INSERT_HEAD(&api->alerter->posts, post, link);
     work_later(api, &post->work);

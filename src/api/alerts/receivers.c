@@ -36,7 +36,7 @@ static void add_receiver(const struct core *core, json_t *items,
                              (json_int_t)status.pending_count, "error", status.error);
     field_set_time(item, "lastDeliveryTime", status.delivered_wall_ms);
     field_set_time(item, "failingSince", status.failing_wall_ms);
-    (void)json_array_append_new(items, item);
+    json_array_append_new(items, item);
 }
 
 void receivers_list(struct api_request *request)
@@ -59,7 +59,7 @@ void receivers_list(struct api_request *request)
 static bool key_of(struct api_request *request, char ret_key[static ALERTS_KEY_BYTES])
 {
     bool is_valid = model_is_namespace_name(request->name);
-    (void)snprintf(ret_key, ALERTS_KEY_BYTES, ALERTS_RECEIVER_PREFIX "%s", request->name);
+    snprintf(ret_key, ALERTS_KEY_BYTES, ALERTS_RECEIVER_PREFIX "%s", request->name);
     if (!is_valid)
         respond_error(
             request, ERROR_INVALID,

@@ -108,8 +108,8 @@ static json_t *source_ips(const struct api_request *request)
 static void annotate_event(json_t *event, const char *name, const char *value)
 {
     if (json_object_get(event, "annotations") == NULL)
-        (void)json_object_set_new(event, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(event, "annotations"), name, json_string(value));
+        json_object_set_new(event, "annotations", json_object());
+    json_object_set_new(json_object_get(event, "annotations"), name, json_string(value));
 }
 
 /* Returns NULL for "". The client chooses these strings, and must not fill the log with them. */
@@ -199,9 +199,8 @@ static void write_stage_record(const struct api_request *request, enum audit_sta
     if (audit->event == NULL || (audit->choice.omitted_stages & 1u << stage) != 0 ||
         (audit->is_unauthorized && stage != AUDIT_STARTED))
         return;
-    (void)json_object_set_new(audit->event, "stage", json_string(audit_stages[stage]));
-    (void)json_object_set_new(audit->event, "stageTimestamp",
-                              micro_time(api_now(request->api).wall_ms));
+    json_object_set_new(audit->event, "stage", json_string(audit_stages[stage]));
+    json_object_set_new(audit->event, "stageTimestamp", micro_time(api_now(request->api).wall_ms));
     model_json_write(audit->event, &line);
     buf_append_byte(&line, '\n');
     sink->write(sink->context, audit->decision != AUDIT_ALLOWED || audit->is_anonymous,
@@ -246,8 +245,8 @@ static void add_audited_object(struct audit *audit, const char *name, json_t *ob
         return;
     }
     if (audit->choice.omits_managed_fields)
-        (void)json_object_del(json_object_get(object, "metadata"), "managedFields");
-    (void)json_object_set_new(audit->event, name, object);
+        json_object_del(json_object_get(object, "metadata"), "managedFields");
+    json_object_set_new(audit->event, name, object);
 }
 
 /* ---- The response */
@@ -259,7 +258,7 @@ static int status_so_far(struct api_request *request)
     const size_t missing_bytes = sizeof(request->audit->status_line) - 1 - strlen(line);
     if (request->response.status != 0)
         return request->response.status;
-    (void)strncat(line, buf_text(&request->response.raw), missing_bytes);
+    strncat(line, buf_text(&request->response.raw), missing_bytes);
     return strlen(line) == sizeof(request->audit->status_line) - 1
                ? (int)strtol(line + strlen(STATUS_LINE_PREFIX), NULL, 10)
                : 0;
@@ -273,12 +272,12 @@ static json_t *response_status(const struct api_request *request, int code, cons
         const bool is_public = has_public_bodies(request) || code == 404 ||
                                request->audit->decision == AUDIT_FORBIDDEN;
         const char *message = is_public ? field_text(body, "message") : "";
-        (void)json_object_update_new(
-            status, json_pack("{s:o*, s:o*, s:o*}", "status", cut_name(field_text(body, "status")),
-                              "message", cut_text(message, AUDIT_TEXT_BYTES_MAX), "reason",
-                              cut_name(field_text(body, "reason"))));
+        json_object_update_new(status, json_pack("{s:o*, s:o*, s:o*}", "status",
+                                                 cut_name(field_text(body, "status")), "message",
+                                                 cut_text(message, AUDIT_TEXT_BYTES_MAX), "reason",
+                                                 cut_name(field_text(body, "reason"))));
     }
-    (void)json_object_set_new(status, "code", json_integer(code));
+    json_object_set_new(status, "code", json_integer(code));
     return status;
 }
 
@@ -288,13 +287,12 @@ static void add_outcome(const struct api_request *request)
     struct audit *audit = request->audit;
     json_t *reference = json_object_get(audit->event, "objectRef");
     if (request->impersonating)
-        (void)json_object_set_new(audit->event, "impersonatedUser",
-                                  access_present_user(&request->user));
+        json_object_set_new(audit->event, "impersonatedUser", access_present_user(&request->user));
     if (audit->decision != AUDIT_UNDECIDED)
         annotate_event(audit->event, "authorization.k8s.io/decision",
                        audit->decision == AUDIT_ALLOWED ? "allow" : "forbid");
     if (request->subject_name != NULL && json_object_get(reference, "name") == NULL)
-        (void)json_object_set_new(reference, "name", cut_name(request->subject_name));
+        json_object_set_new(reference, "name", cut_name(request->subject_name));
     if (audit->choice.level >= AUDIT_REQUEST && has_public_bodies(request) &&
         audit->decision == AUDIT_ALLOWED && request->body.size_bytes > 0)
         add_audited_object(audit, "requestObject",
@@ -311,7 +309,7 @@ static void add_response(const struct api_request *request, int code)
         !response->is_chunked && (records_body || code >= 400 || request->method == HTTP1_DELETE)
             ? decode_audited_body(bytes_of_buf(&response->body))
             : NULL;
-    (void)json_object_set_new(audit->event, "responseStatus", response_status(request, code, body));
+    json_object_set_new(audit->event, "responseStatus", response_status(request, code, body));
     if (records_body)
         add_audited_object(audit, "responseObject", json_incref(body));
 }
@@ -386,11 +384,11 @@ void audit_on_end(struct api_request *request)
     if (!audit->has_status && audit->event != NULL) {
         /* As after any timeout, a write that has arrived in full may still take effect. */
         const bool has_arrived = request->arrived_wall_ms != 0;
-        (void)json_object_set_new(audit->event, "responseStatus",
-                                  json_pack("{s:{}, s:s, s:s, s:s, s:i}", "metadata", "status",
-                                            "Failure", "message", "Connection closed early",
-                                            "reason", has_arrived ? "Timeout" : "BadRequest",
-                                            "code", has_arrived ? 504 : 400));
+        json_object_set_new(audit->event, "responseStatus",
+                            json_pack("{s:{}, s:s, s:s, s:s, s:i}", "metadata", "status", "Failure",
+                                      "message", "Connection closed early", "reason",
+                                      has_arrived ? "Timeout" : "BadRequest", "code",
+                                      has_arrived ? 504 : 400));
         start_audited_response(request);
     }
     write_stage_record(request, AUDIT_COMPLETE);

@@ -55,7 +55,7 @@ static bool find_provider_user(const json_t *spec, struct access_user *ret_user)
         if (!string_has_prefix(json_text(group), "system:"))
             (void)access_add_group(ret_user, json_text(group));
     }
-    (void)strncat(ret_user->name, field_text(spec, "user"), sizeof(ret_user->name) - 1);
+    strncat(ret_user->name, field_text(spec, "user"), sizeof(ret_user->name) - 1);
     return is_found;
 }
 
@@ -72,8 +72,8 @@ void access_review_subject(struct api *api, const json_t *spec, struct access_us
         return;
     }
     *ret_user = (struct access_user){.role = ACCESS_NONE};
-    (void)strncat(ret_user->name, field_text(spec, "user"), sizeof(ret_user->name) - 1);
-    (void)strncat(ret_user->namespace_name, confined_to, sizeof(ret_user->namespace_name) - 1);
+    strncat(ret_user->name, field_text(spec, "user"), sizeof(ret_user->name) - 1);
+    strncat(ret_user->namespace_name, confined_to, sizeof(ret_user->namespace_name) - 1);
     access_promote(api, ret_user);
 }
 
@@ -87,8 +87,8 @@ bool access_review_allows(struct api *api, const json_t *spec)
 void access_add_extra(json_t *info, const char *name, const char *value)
 {
     if (json_object_get(info, "extra") == NULL)
-        (void)json_object_set_new(info, "extra", json_object());
-    (void)json_object_set_new(json_object_get(info, "extra"), name, json_pack("[s]", value));
+        json_object_set_new(info, "extra", json_object());
+    json_object_set_new(json_object_get(info, "extra"), name, json_pack("[s]", value));
 }
 
 json_t *access_present_user(const struct access_user *user)
@@ -98,13 +98,13 @@ json_t *access_present_user(const struct access_user *user)
     bool is_account = string_has_prefix(user->name, TOKEN_ACCOUNT);
     if (is_account) {
         const char *owner = user->name + strlen(TOKEN_ACCOUNT);
-        (void)json_array_append_new(groups, json_string("system:serviceaccounts"));
-        (void)json_array_append_new(
+        json_array_append_new(groups, json_string("system:serviceaccounts"));
+        json_array_append_new(
             groups, json_sprintf("system:serviceaccounts:%.*s", (int)strcspn(owner, ":"), owner));
     }
     ACCESS_GROUPS_FOREACH (group, user)
-        (void)json_array_append_new(groups, json_string(group));
-    (void)json_array_append_new(groups, json_string("system:authenticated"));
+        json_array_append_new(groups, json_string(group));
+    json_array_append_new(groups, json_string("system:authenticated"));
     access_public_name(user, &name);
     json_t *info = json_pack("{s:s, s:o}", "username", buf_text(&name), "groups", groups);
     if (is_account && user->namespace_name[0] != '\0')

@@ -17,6 +17,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "bearer.h"
 #include "creators.h"
 #include "issuer.h"
@@ -254,7 +255,7 @@ static uint64_t bound_hash_of(const json_t *about)
                        field_text(about, "namespace"),
                        pod[0] != '\0' ? pod : field_text(about, "secret.name")))
         return 0;
-    (void)model_key_format(&key, text);
+    model_key_format(&key, text);
     return hash64(text, strlen(text), 0);
 }
 
@@ -295,8 +296,7 @@ bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
     ret_user->creators = token_creators(claims);
     memcpy(ret_user->name, subject, strlen(subject) + 1);
     if (json_is_true(json_object_get(claims, TOKEN_CONFINED)))
-        (void)snprintf(ret_user->namespace_name, sizeof(ret_user->namespace_name), "%s",
-                       field_text(about, "namespace"));
+        TEXT_COPY(ret_user->namespace_name, field_text(about, "namespace"));
     return true;
 }
 
@@ -395,7 +395,7 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
     const struct store_object *object = NULL;
     char key[sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX];
     *user = (struct access_user){.role = ACCESS_NONE};
-    (void)strncat(user->name, name, sizeof(user->name) - 1);
+    strncat(user->name, name, sizeof(user->name) - 1);
     if (!string_has_prefix(name, TOKEN_ACCOUNT) &&
         (size_t)snprintf(key, sizeof(key), ACCESS_PREFIX "%s", colon != NULL ? colon + 1 : name) <
             sizeof(key) &&
@@ -467,7 +467,7 @@ static void lower_to_editor(const struct api_request *request, struct access_use
         return;
     }
     user->role = ACCESS_EDIT;
-    (void)snprintf(user->namespace_name, sizeof(user->namespace_name), "%s", namespace_name);
+    TEXT_COPY(user->namespace_name, namespace_name);
 }
 
 static void parse_groups(const char *text, struct access_user *user)

@@ -25,7 +25,7 @@ struct access_creators credential_ids(const char *name, const json_t *credential
 void credential_set_ids(json_t *credential, const struct access_creators *ids)
 {
     char text[CREATORS_TEXT_BYTES];
-    (void)json_object_set_new(credential, "ids", json_string(creators_format(ids, text)));
+    json_object_set_new(credential, "ids", json_string(creators_format(ids, text)));
 }
 
 /* Returns "" for a namespace that is missing, or that is built in and so cannot be deleted. */
@@ -43,8 +43,8 @@ static const char *namespace_uid_of(struct api *api, const json_t *credential,
 void credential_bind_namespace(struct api *api, json_t *credential)
 {
     char text[MODEL_UID_TEXT_BYTES];
-    (void)json_object_set_new(credential, "namespaceUID",
-                              json_string(namespace_uid_of(api, credential, text)));
+    json_object_set_new(credential, "namespaceUID",
+                        json_string(namespace_uid_of(api, credential, text)));
 }
 
 bool credential_has_namespace(struct api *api, const json_t *credential)
@@ -60,7 +60,7 @@ void credentials_delete_namespace(struct api *api, const char *namespace_name)
     CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX) {
         json_auto_t *credential = model_body_parse(object->body);
         if (strcmp(field_text(credential, "namespace"), namespace_name) == 0)
-            (void)json_array_append_new(keys, json_string(object->key));
+            json_array_append_new(keys, json_string(object->key));
     }
     JSON_ARRAY_FOREACH (key, keys)
         api->host.submit(api->host.context,

@@ -99,14 +99,14 @@ void issuer_note_client(struct api *api, const json_t *claims, bool is_old)
             issuer->is_truncated = true;
             return;
         }
-        (void)json_object_set_new(issuer->counts, namespace_name, json_integer(count + 1));
+        json_object_set_new(issuer->counts, namespace_name, json_integer(count + 1));
     } else if (api->credentials.is_rechecking) {
         return; /* An open watch does not show which token its client has now. */
     }
-    (void)json_object_set_new(issuer->clients, buf_text(&key),
-                              json_pack("{s:s, s:s, s:s, s:b, s:I}", "namespace", namespace_name,
-                                        "account", account, "pod", pod, "old", (int)is_old, "at",
-                                        (json_int_t)api_now(api).wall_ms));
+    json_object_set_new(issuer->clients, buf_text(&key),
+                        json_pack("{s:s, s:s, s:s, s:b, s:I}", "namespace", namespace_name,
+                                  "account", account, "pod", pod, "old", (int)is_old, "at",
+                                  (json_int_t)api_now(api).wall_ms));
 }
 
 json_t *issuer_present_clients(struct api *api)

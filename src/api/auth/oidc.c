@@ -141,9 +141,9 @@ static json_t *oidc_document(struct oidc *oidc, const struct call_result *result
     if (result->error != NULL)
         oidc->error = *result->error;
     else
-        (void)error_set(&oidc->error, ERROR_CORRUPT,
-                        "expected the provider's %s, but got status %u without that document", what,
-                        result->status);
+        error_set(&oidc->error, ERROR_CORRUPT,
+                  "expected the provider's %s, but got status %u without that document", what,
+                  result->status);
     return NULL;
 }
 
@@ -172,7 +172,7 @@ static void on_provider_keys(void *user, const struct call_result *result)
         json_auto_t *after = jwt_keys_publish(&oidc->keys);
         api->credentials.changed = api->credentials.changed || !json_equal(before, after);
     } else if (document != NULL) {
-        (void)error_set(&oidc->error, ERROR_CORRUPT, "the provider's jwks_uri has no list of keys");
+        error_set(&oidc->error, ERROR_CORRUPT, "the provider's jwks_uri has no list of keys");
     }
     oidc_end_fetch(api);
 }
@@ -193,10 +193,10 @@ static void on_provider_metadata(void *user, const struct call_result *result)
     json_auto_t *metadata = oidc_document(oidc, result, "metadata");
     if (metadata != NULL &&
         !json_equal(field_at(metadata, "issuer"), field_at(oidc->settings, "issuerURL")))
-        (void)error_set(&oidc->error, ERROR_INVALID, "the provider's issuer URL is \"%.200s\"",
-                        field_text(metadata, "issuer"));
+        error_set(&oidc->error, ERROR_INVALID, "the provider's issuer URL is \"%.200s\"",
+                  field_text(metadata, "issuer"));
     else if (metadata != NULL && oidc_endpoint(metadata, "jwks_uri") == NULL)
-        (void)error_set(&oidc->error, ERROR_INVALID, "the provider's jwks_uri is not an HTTPS URL");
+        error_set(&oidc->error, ERROR_INVALID, "the provider's jwks_uri is not an HTTPS URL");
     if (oidc->error.code != ERROR_NONE) {
         oidc_end_fetch(api);
         return;
@@ -265,18 +265,16 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
     if (!jwt_mentions_issuer(token, issuer))
         return false;
     if (verdict == JWT_MALFORMED) {
-        (void)error_set(error, ERROR_DENIED, "the token must be signed with RS256 or ES256");
+        error_set(error, ERROR_DENIED, "the token must be signed with RS256 or ES256");
         return false;
     }
     oidc_fetch(api, oidc->earliest_boot_ms);
     if (oidc->error.code != ERROR_NONE)
-        (void)error_set(error, ERROR_DENIED, "this node cannot fetch the identity provider's keys");
+        error_set(error, ERROR_DENIED, "this node cannot fetch the identity provider's keys");
     else if (oidc->call != NULL)
-        (void)error_set(error, ERROR_UNAVAILABLE,
-                        "this node is fetching the identity provider's keys");
+        error_set(error, ERROR_UNAVAILABLE, "this node is fetching the identity provider's keys");
     else
-        (void)error_set(error, ERROR_DENIED,
-                        "no key of the identity provider has signed the token");
+        error_set(error, ERROR_DENIED, "no key of the identity provider has signed the token");
     return false;
 }
 
@@ -309,11 +307,11 @@ void oidc_get(struct api_request *request)
         json_t *login =
             json_pack("{s:O, s:o}", "clientID", field_at(oidc->settings, "clientID"), "scope",
                       json_sprintf("openid%s%s", scopes[0] != '\0' ? " " : "", scopes));
-        (void)json_object_update(login, oidc->endpoints);
-        (void)json_object_set_new(provider, "login", login);
+        json_object_update(login, oidc->endpoints);
+        json_object_set_new(provider, "login", login);
     }
     if (access_is_owner(&request->user))
-        (void)json_object_update_new(
+        json_object_update_new(
             provider,
             json_pack("{s:O*, s:b, s:I, s:o}", "settings", oidc->settings, "fetching",
                       oidc->settings != NULL && (oidc->call != NULL || oidc->due_boot_ms == 0),
@@ -328,8 +326,8 @@ void oidc_put(struct api_request *request)
     struct error error = ERROR_INIT;
     json_auto_t *settings = model_body_parse(bytes_of_buf(&request->body));
     if (request->body.size_bytes > OIDC_DOCUMENT_BYTES_MAX)
-        (void)error_set(&error, ERROR_INVALID, "the settings exceed %zu KiB",
-                        OIDC_DOCUMENT_BYTES_MAX >> 10);
+        error_set(&error, ERROR_INVALID, "the settings exceed %zu KiB",
+                  OIDC_DOCUMENT_BYTES_MAX >> 10);
     if (error.code != ERROR_NONE || oidc_settings_check(settings, &error) < 0) {
         respond_error(request, error.code, error.message);
         return;

@@ -26,7 +26,7 @@ static uint64_t first_user_id(const char *name)
 
 static const char *user_record_key(uint64_t first_id, char ret_key[static OIDC_USER_KEY_BYTES])
 {
-    (void)snprintf(ret_key, OIDC_USER_KEY_BYTES, OIDC_USER_PREFIX "%016" PRIx64, first_id);
+    snprintf(ret_key, OIDC_USER_KEY_BYTES, OIDC_USER_PREFIX "%016" PRIx64, first_id);
     return ret_key;
 }
 

@@ -5,6 +5,7 @@
 
 #include "api/token.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "subjects.h"
 
 /* ---- Subjects */
@@ -26,8 +27,7 @@ static void rbac_identity_init(struct rbac_identity *identity, const struct acce
     if (!string_has_prefix(user->name, TOKEN_ACCOUNT))
         return;
     const char *own = user->name + strlen(TOKEN_ACCOUNT);
-    (void)snprintf(identity->namespace_group, sizeof(identity->namespace_group),
-                   SUBJECT_ACCOUNTS ":%.*s", (int)strcspn(own, ":"), own);
+    TEXT_FORMAT(identity->namespace_group, SUBJECT_ACCOUNTS ":%.*s", (int)strcspn(own, ":"), own);
     identity->items[identity->count++] = (struct rbac_subject){RBAC_GROUP, SUBJECT_ACCOUNTS};
     identity->items[identity->count++] =
         (struct rbac_subject){RBAC_GROUP, identity->namespace_group};
@@ -48,7 +48,7 @@ static bool is_within_namespace(const struct access_attrs *attrs)
     struct access_user admin = {.role = ACCESS_ADMIN};
     if (attrs->path != NULL || attrs->namespace_name[0] == '\0')
         return false;
-    (void)strncat(admin.namespace_name, attrs->namespace_name, sizeof(admin.namespace_name) - 1);
+    strncat(admin.namespace_name, attrs->namespace_name, sizeof(admin.namespace_name) - 1);
     return access_permits(&admin, attrs);
 }
 
@@ -96,7 +96,7 @@ static bool role_permits(void *context, const struct rbac_role *role)
         namespace_name = attrs->namespace_name;
     if (user.role == ACCESS_ADMIN && namespace_name[0] == '\0')
         user.role = ACCESS_EDIT;
-    (void)strncat(user.namespace_name, namespace_name, sizeof(user.namespace_name) - 1);
+    strncat(user.namespace_name, namespace_name, sizeof(user.namespace_name) - 1);
     return access_permits(&user, attrs) || rule_set_permits(role->rules, &check->query, is_local);
 }
 
@@ -174,6 +174,6 @@ json_t *rbac_namespaces(struct api *api, const struct access_user *user)
     const struct rbac_subjects subjects = rbac_subjects_of(&identity, own[0] == '\0');
     for (const char *name = ""; (name = rbac_index_next_namespace(api, subjects, name)) != NULL;)
         if (strcmp(name, own) != 0)
-            (void)json_array_append_new(names, json_string(name));
+            json_array_append_new(names, json_string(name));
     return names;
 }

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/quarantine.h"
@@ -100,10 +101,10 @@ static struct rbac_entry *rbac_entry_remove(struct rbac_index *index, struct rba
 {
     struct rbac_entry *next = RB_NEXT(rbac_entries, entries, entry);
     for (size_t i = 0; i < entry->links_count; i++) {
-        (void)RB_REMOVE(rbac_links, &index->links, &entry->links[i]);
+        RB_REMOVE(rbac_links, &index->links, &entry->links[i]);
         mem_free(entry->links[i].name);
     }
-    (void)RB_REMOVE(rbac_entries, entries, entry);
+    RB_REMOVE(rbac_entries, entries, entry);
     index->roles_version += entry->role.rules != NULL;
     rule_set_free(entry->role.rules);
     mem_free(entry->links);
@@ -204,9 +205,9 @@ static bool rbac_sync_object(struct rbac_sync *sync, const struct store_object *
     sync->next = fits ? RB_NEXT(rbac_entries, &index->stored, entry) : entry;
     if (!fits) {
         char text[MODEL_KEY_TEXT_BYTES_MAX + 100];
-        (void)snprintf(text, sizeof(text),
-                       "%s and those after it have no effect: the namespace is over its RBAC limit",
-                       object->key);
+        TEXT_FORMAT(text,
+                    "%s and those after it have no effect: the namespace is over its RBAC limit",
+                    object->key);
         sync->api->host.log(sync->api->host.context, text);
     }
     return fits;
@@ -233,7 +234,7 @@ void rbac_index_refresh(struct api *api)
         return;
     JSON_OBJECT_FOREACH (prefix, unused, api->rbac->stale)
         (void)rbac_sync(api, prefix);
-    (void)json_object_clear(api->rbac->stale);
+    json_object_clear(api->rbac->stale);
 }
 
 bool rbac_index_note(struct api *api, struct bytes key)
@@ -244,7 +245,7 @@ bool rbac_index_note(struct api *api, struct bytes key)
         kind++;
     if (kind == RBAC_PREFIXES_COUNT)
         return false;
-    (void)snprintf(prefix, sizeof(prefix), "%.*s", (int)key.size_bytes, (const char *)key.data);
+    TEXT_FORMAT(prefix, "%.*s", (int)key.size_bytes, (const char *)key.data);
     if (string_has_prefix(prefix, RBAC_CLUSTER_ROLES)) {
         clusterroles_forget(api, prefix);
         rbac_entries_clear(api->rbac, &api->rbac->computed);
@@ -253,7 +254,7 @@ bool rbac_index_note(struct api *api, struct bytes key)
     char *end = strchr(prefix + strlen(rbac_prefixes[kind]), '/');
     if (end != NULL) {
         end[1] = '\0';
-        (void)json_object_set_new(api->rbac->stale, prefix, json_true());
+        json_object_set_new(api->rbac->stale, prefix, json_true());
     }
     return true;
 }
@@ -334,7 +335,7 @@ static struct rbac_entry *rbac_role_find(struct api *api, const char *key)
 const struct rbac_role *rbac_index_cluster_role(struct api *api, const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), RBAC_CLUSTER_ROLES "%s", name);
+    TEXT_FORMAT(key, RBAC_CLUSTER_ROLES "%s", name);
     const struct rbac_entry *entry = rbac_role_find(api, key);
     return entry != NULL ? &entry->role : NULL;
 }
@@ -425,8 +426,8 @@ void rbac_index_each_writer(struct api *api, const char *namespace_name,
                             void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(prefix, sizeof(prefix), "%s" RBAC_PREFIX("rolebindings") "%s/",
-                   namespace_name[0] == '\0' ? "cluster" : "", namespace_name);
+    TEXT_FORMAT(prefix, "%s" RBAC_PREFIX("rolebindings") "%s/",
+                namespace_name[0] == '\0' ? "cluster" : "", namespace_name);
     rbac_index_refresh(api);
     for (struct rbac_entry *entry =
              RB_NFIND(rbac_entries, &api->rbac->stored, &(struct rbac_entry){.key = prefix});

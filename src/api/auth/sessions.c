@@ -82,7 +82,7 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     const char *name = token + strlen(SESSION_TOKEN_PREFIX), *end = strchr(name, '~');
     if (end == NULL || (size_t)(end - name) > KEY_BYTES - sizeof(SESSION_PREFIX))
         return false;
-    (void)snprintf(ret_session->key, KEY_BYTES, SESSION_PREFIX "%.*s", (int)(end - name), name);
+    snprintf(ret_session->key, KEY_BYTES, SESSION_PREFIX "%.*s", (int)(end - name), name);
     const struct store_object *object = core_get(api->host.core, ret_session->key);
     if (object == NULL)
         return false;
@@ -116,7 +116,7 @@ bool session_find_user(struct api *api, const struct api_request *request, const
                  (session.original.size_bytes == 0 ||
                   access_find_token(api, buf_text(&session.original), &user));
     if (found && session.original.size_bytes == 0)
-        (void)strncat(user.name, field_text(session.slot, "user"), sizeof(user.name) - 1);
+        strncat(user.name, field_text(session.slot, "user"), sizeof(user.name) - 1);
     if (end_of(session.slot) < user.ends_wall_ms)
         user.ends_wall_ms = end_of(session.slot);
     if (found)
@@ -154,10 +154,10 @@ static void consider_slot(struct choice *choice, const struct store_object *obje
     if (is_recent(slot, choice->now_wall_ms)) {
         choice->recent_count += is_own;
     } else if (!is_open) {
-        (void)snprintf(choice->vacant, KEY_BYTES, "%s", object->key);
+        snprintf(choice->vacant, KEY_BYTES, "%s", object->key);
     } else if (is_own && end_of(slot) < choice->oldest_wall_ms) {
         choice->oldest_wall_ms = end_of(slot);
-        (void)snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
+        snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
     }
 }
 
@@ -175,7 +175,7 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
      */
     if (user->groups[0] != '\0' && !access_is_owner(user))
         tenant = "_oidc";
-    (void)snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
+    snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
     CORE_OBJECTS_FOREACH (object, api->host.core, ret_key)
         consider_slot(&choice, object);
     size_t length = strlen(ret_key);
@@ -189,7 +189,7 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
     } else if (choice.vacant[0] != '\0') {
         memcpy(ret_key, choice.vacant, KEY_BYTES);
     } else if (choice.next_number < SLOTS_MAX) {
-        (void)snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
+        snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
     } else {
         respond_failure(request, 429, "TooManyRequests", NULL,
                         "the limit of %d sessions is reached; ask other users to log out",
@@ -293,8 +293,7 @@ static json_t *built_in_groups(void)
 {
     json_t *groups = json_object();
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
-        (void)json_object_set_new(groups, model_kind_info((enum model_kind)kind)->group,
-                                  json_true());
+        json_object_set_new(groups, model_kind_info((enum model_kind)kind)->group, json_true());
     return groups;
 }
 
@@ -306,7 +305,7 @@ void session_get(struct api_request *request)
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:s}", "kind", "Session", "user", user->name, "role",
                   access_role_name(user->role), "namespace", user->namespace_name, "namespaces",
                   rbac_namespaces(api, user), "node", api->host.node_name);
-    (void)json_object_set_new(session, "builtInGroups", built_in_groups());
+    json_object_set_new(session, "builtInGroups", built_in_groups());
     field_set_time(session, "expires", user->ends_wall_ms);
     respond_json(request, 200, session);
 }

@@ -13,11 +13,11 @@ static json_t *payload_of(const struct token_claims *claims, const char *issuer)
         json_pack("{s:s, s:{s:s, s:s}}", "namespace", claims->namespace_name, "serviceaccount",
                   "name", claims->account, "uid", claims->account_uid);
     if (claims->pod_name != NULL)
-        (void)json_object_set_new(
+        json_object_set_new(
             about, "pod",
             json_pack("{s:s, s:s}", "name", claims->pod_name, "uid", claims->pod_uid));
     if (claims->secret_name != NULL)
-        (void)json_object_set_new(about, "secret", json_pack("{s:s}", "name", claims->secret_name));
+        json_object_set_new(about, "secret", json_pack("{s:s}", "name", claims->secret_name));
     json_t *payload =
         json_pack("{s:s, s:o, s:I, s:I, s:I, s:o, s:o}", "iss", issuer, "aud", audiences, "iat",
                   (json_int_t)claims->issued_wall_s, "nbf", (json_int_t)claims->issued_wall_s,
@@ -25,9 +25,9 @@ static json_t *payload_of(const struct token_claims *claims, const char *issuer)
                   json_sprintf(TOKEN_ACCOUNT "%s:%s", claims->namespace_name, claims->account),
                   "kubernetes.io", about);
     if (claims->creators != NULL && claims->creators[0] != '\0')
-        (void)json_object_set_new(payload, TOKEN_CREATORS, json_string(claims->creators));
+        json_object_set_new(payload, TOKEN_CREATORS, json_string(claims->creators));
     if (claims->confined)
-        (void)json_object_set_new(payload, TOKEN_CONFINED, json_true());
+        json_object_set_new(payload, TOKEN_CONFINED, json_true());
     return payload;
 }
 

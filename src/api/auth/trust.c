@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_parser.h"
@@ -51,7 +52,7 @@ struct trust trust_of(struct api *api, const char *namespace_name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_object object;
-    (void)snprintf(key, sizeof(key), "namespaces//%s", namespace_name);
+    TEXT_FORMAT(key, "namespaces//%s", namespace_name);
     return core_raw_object(api->host.core, key, &object) ? trust_parse(object.body)
                                                          : (struct trust){.usage = USED_BY_NOBODY};
 }
@@ -78,8 +79,7 @@ static bool namespace_has_grant(void *context, const struct model_grantable *kin
                                        .subresource = "",
                                        .namespace_name = "",
                                        .name = name};
-    (void)snprintf(any_account.name, sizeof(any_account.name),
-                   TOKEN_ACCOUNT "%s:", search->namespace_name);
+    TEXT_FORMAT(any_account.name, TOKEN_ACCOUNT "%s:", search->namespace_name);
     const bool has =
         rbac_index_charge(search->api, 0) - search->began_work_count <= RBAC_WORK_MAX &&
         rbac_permits(search->api, &any_account, &attrs);
@@ -180,8 +180,7 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
             STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core))
                 if (!find_root_pod(&search, assignment))
                     break;
-        (void)json_object_set_new(api->root_workloads, namespace_name,
-                                  json_string(buf_text(&found)));
+        json_object_set_new(api->root_workloads, namespace_name, json_string(buf_text(&found)));
     }
     key = json_text(json_object_get(api->root_workloads, namespace_name));
     return key[0] != '\0' ? key : NULL;
@@ -195,19 +194,19 @@ void trust_on_change(struct api *api, struct bytes key)
     const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
     if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
-        (void)json_object_clear(api->root_workloads);
+        json_object_clear(api->root_workloads);
     if (json_object_size(api->root_workloads) == 0 || !model_workload_key(key, &parsed))
         return;
     const struct model_kind_info *kind = model_kind_info(parsed.kind);
     const json_t *known = json_object_get(api->root_workloads, parsed.namespace_name);
     if (kind->defines_namespace)
-        (void)json_object_del(api->root_workloads, parsed.name);
+        json_object_del(api->root_workloads, parsed.name);
     else if (known != NULL && (kind->pod_keys != NULL || kind->jobs != NULL) &&
              (json_string_length(known) > 0 ||
               ((object = core_get(api->host.core, model_key_format(&parsed, text))) != NULL &&
                !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found, 0},
                                    object))))
-        (void)json_object_del(api->root_workloads, parsed.namespace_name);
+        json_object_del(api->root_workloads, parsed.namespace_name);
 }
 
 bool trust_excludes_tenants(struct api *api, const char *namespace_name)

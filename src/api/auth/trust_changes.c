@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/implicit.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -49,8 +50,7 @@ void trust_note_usage(struct api_request *request, const char *namespace_name,
         namespace_is_terminating(request->api, namespace_name))
         return;
     request->trust.usage = usage;
-    (void)snprintf(request->trust.namespace_name, sizeof(request->trust.namespace_name), "%s",
-                   namespace_name);
+    TEXT_COPY(request->trust.namespace_name, namespace_name);
 }
 
 bool trust_is_pending(struct api_request *request)
@@ -74,7 +74,6 @@ static void on_usage_stored(void *user, enum error_code code, const char *messag
                             struct bytes object)
 {
     struct api_request *request = request_resume(user);
-    (void)object;
     if (request != NULL && (code == ERROR_NONE || code == ERROR_CONFLICT))
         request_restart(request);
     else if (request != NULL)
@@ -94,7 +93,7 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
     struct core_request write = {
         .verb = CORE_APPLY, .key = key, .commit = CORE_COMMIT_QUORUM, .has_base = true};
     json_auto_t *implicit = implicit_namespace_metadata(api, name);
-    (void)snprintf(key, sizeof(key), "namespaces//%s", name);
+    TEXT_FORMAT(key, "namespaces//%s", name);
     const struct store_object *stored = core_get(api->host.core, key);
     if (!namespace_exists(api, name) ||
         (stored == NULL && core_raw_object(api->host.core, key, &raw))) {
@@ -129,7 +128,7 @@ static void note_scopes(const struct core *core, const char *prefix, json_t *nam
         if (model_key_parse(object->key, &key) ||
             slice_text(slice_member(object->body, "namespace"), key.namespace_name,
                        sizeof(key.namespace_name)))
-            (void)json_object_set_new(names, key.namespace_name, json_true());
+            json_object_set_new(names, key.namespace_name, json_true());
 }
 
 boot_ms_t trust_survey_deadline(const struct api *api)
@@ -180,7 +179,6 @@ static bool find_author(void *context, const struct store_object *object)
 
 static bool role_writes(void *context, const struct rbac_role *role)
 {
-    (void)context;
     return role->power == RULES_WRITE;
 }
 
@@ -225,8 +223,8 @@ static bool find_earlier_writer(struct api *api, const char *namespace_name,
     struct earlier_search search = {api, namespace_name, body, named, who};
     buf_auto_t name = BUF_INIT;
     JSON_ARRAY_FOREACH (subject, subjects)
-        (void)json_object_set_new(
-            named, subject_read(subject, object->key.namespace_name, &name).name, json_true());
+        json_object_set_new(named, subject_read(subject, object->key.namespace_name, &name).name,
+                            json_true());
     trust_each_workload(api, namespace_name, find_author, &search);
     if (trust_find_privilege(api, namespace_name) == NULL) /* Otherwise they are trusted already. */
         rbac_index_each_writer(api, namespace_name, find_earlier_account, &search);
@@ -265,7 +263,6 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
 
 static bool grant_anything(void *context, const struct model_grantable *kind, const char *name)
 {
-    (void)context, (void)kind, (void)name;
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "kinds/kinds.h"
 #include "metric_polls.h"
@@ -164,9 +165,8 @@ static json_t *values_of(const json_t *items)
 {
     json_t *values = json_array();
     JSON_ARRAY_FOREACH (item, items)
-        (void)json_array_append_new(values,
-                                    json_pack("[s, O?]", field_text(item, "describedObject.name"),
-                                              json_object_get(item, "value")));
+        json_array_append_new(values, json_pack("[s, O?]", field_text(item, "describedObject.name"),
+                                                json_object_get(item, "value")));
     return values;
 }
 
@@ -185,10 +185,9 @@ static void on_response(void *user, const struct call_result *result)
         buf_printf(&problem, "the metrics adapter responded with status %u: %.200s", result->status,
                    field_text(list, "message"));
     else
-        (void)json_object_set_new(poll->report, "values",
-                                  values_of(json_object_get(list, "items")));
-    (void)json_object_set_new(poll->report, "problem",
-                              present_text((struct bytes){problem.data, problem.size_bytes}));
+        json_object_set_new(poll->report, "values", values_of(json_object_get(list, "items")));
+    json_object_set_new(poll->report, "problem",
+                        present_text((struct bytes){problem.data, problem.size_bytes}));
     host->usage->report_metric(host->context, poll->report);
     poll->call = NULL;
     poll_free(poll);
@@ -230,7 +229,7 @@ static bool poll_autoscaler(struct metric_polls *polls, const struct store_objec
     polls->is_paused = polls->open_count >= POLLS_MAX || !work_has_budget(polls->api);
     if (polls->is_paused)
         return false;
-    (void)snprintf(polls->after, sizeof(polls->after), "%s", object->key);
+    TEXT_COPY(polls->after, object->key);
     if (!core_coordinates_autoscaler(polls->api->host.core, object->key))
         return true;
     json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -111,7 +112,7 @@ static void start(struct rescaler *rescaler, const struct model_key *autoscaler,
     struct rescale *write = MEM_NEW(struct rescale);
     write->rescaler = rescaler;
     write->autoscaler = *autoscaler;
-    (void)model_uid_format(uid, write->uid);
+    model_uid_format(uid, write->uid);
     LIST_INSERT_HEAD(&rescaler->writes, write, link);
     rescaler->writes_count++;
     request->on_response = on_response;
@@ -143,8 +144,8 @@ static void apply(struct rescaler *rescaler, const struct store_object *object,
     const int64_t current = field_number(target.scale, "spec.replicas", 0);
     const int64_t wanted = field_number(spec, "replicas", current);
     if (wanted != current && field_number(spec, "fromReplicas", -1) == current) {
-        (void)json_object_set_new(json_object_get(target.scale, "spec"), "replicas",
-                                  json_integer(wanted));
+        json_object_set_new(json_object_get(target.scale, "spec"), "replicas",
+                            json_integer(wanted));
         start(rescaler, key, object->uid, scale_request(rescaler->api, &target));
     }
     json_decref(target.scale);
@@ -156,7 +157,7 @@ static bool visit(struct rescaler *rescaler, const struct store_object *object)
     rescaler->is_paused = rescaler->writes_count >= WRITES_MAX || !work_has_budget(rescaler->api);
     if (rescaler->is_paused)
         return false;
-    (void)snprintf(rescaler->after, sizeof(rescaler->after), "%s", object->key);
+    TEXT_COPY(rescaler->after, object->key);
     json_auto_t *reference =
         slice_parse(slice_member(slice_from_member(object->body, "spec"), "scaleTargetRef"));
     if (model_scale_target_is_custom(reference) && model_key_parse(object->key, &key)) {

@@ -91,8 +91,8 @@ static void observe_deletion(struct cache *cache, const struct text_object *fina
     json_auto_t *json = text_object_parse(final);
     tombstone.version += !final->deleted;
     tombstone.deleted = true;
-    (void)json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
-                              revision_json(tombstone.version));
+    json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
+                        revision_json(tombstone.version));
     MEM_AUTO char *text = backend_dump(json);
     tombstone.text = text;
     report(cache, store(cache, &tombstone), EFFECT_VANISHED);

@@ -53,7 +53,7 @@ static uint64_t resumed_version(const struct api_request *request)
 static bool has_seen(struct cache *cache, const char *namespace_name, uint64_t version)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(cache->kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
+    model_key_prefix(cache->kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
     for (struct text_entry *entry = text_table_after(&cache->objects, prefix);
          entry != NULL && string_has_prefix(entry->object.key, prefix);
          entry = text_table_next(entry))
@@ -132,7 +132,7 @@ static void await_object(struct cache *cache, struct api_request *request,
         request_suspend(request, sizeof(*reading), (struct pending){.state = NULL});
     reading->cache = cache;
     reading->began = cache_begin_read(cache);
-    (void)model_key_format(key, reading->key);
+    model_key_format(key, reading->key);
     cache->backend->get(cache->api, reading->key, on_read, request_await(request, true));
 }
 

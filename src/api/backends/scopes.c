@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cache.h"
 #include "changes/change_log.h"
 #include "changes/changes.h"
@@ -40,7 +41,7 @@ struct scope *scope_use(struct cache *cache, const char *namespace_name)
         return NULL;
     if (scope == NULL) {
         scope = MEM_NEW(struct scope);
-        (void)snprintf(scope->namespace_name, sizeof(scope->namespace_name), "%s", namespace_name);
+        TEXT_COPY(scope->namespace_name, namespace_name);
         TAILQ_INSERT_TAIL(&cache->scopes, scope, link);
         cache->scopes_count++;
     }
@@ -97,8 +98,8 @@ static void observe_absences(struct cache *cache, const struct scope *scope,
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct text_entry *next = NULL;
-    (void)model_key_prefix(cache->kind,
-                           scope->namespace_name[0] != '\0' ? scope->namespace_name : NULL, prefix);
+    model_key_prefix(cache->kind, scope->namespace_name[0] != '\0' ? scope->namespace_name : NULL,
+                     prefix);
     for (struct text_entry *entry = text_table_after(&cache->objects, prefix);
          entry != NULL && string_has_prefix(entry->object.key, prefix); entry = next) {
         next = text_table_next(entry);

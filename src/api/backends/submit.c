@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cache.h"
 #include "changes/changes.h"
 #include "model/encoding/json_field.h"
@@ -55,7 +56,7 @@ static void set_identity(struct cache *cache, const struct core_request *request
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
         json_t *value = json_object_get(json_object_get(live, "metadata"), kept[i]);
         if (value != NULL)
-            (void)json_object_set(metadata, kept[i], value);
+            json_object_set(metadata, kept[i], value);
     }
     if (live != NULL)
         return;
@@ -63,10 +64,10 @@ static void set_identity(struct cache *cache, const struct core_request *request
     uint8_t uid[16];
     char text[MODEL_UID_TEXT_BYTES];
     model_uid_generate(words, (uint64_t)cache->kind->kind, uid);
-    (void)json_object_set_new(
+    json_object_set_new(
         metadata, "uid",
         json_string(model_uid_format(request->has_new_uid ? request->new_uid : uid, text)));
-    (void)json_object_set_new(metadata, "creationTimestamp", present_time(now.wall_ms));
+    json_object_set_new(metadata, "creationTimestamp", present_time(now.wall_ms));
 }
 
 /* Returns the object that results from the request, or NULL with `error`. For an object that is
@@ -89,8 +90,8 @@ static json_t *next_object(struct cache *cache, const struct core_request *reque
     if (object != NULL) {
         set_identity(cache, request, live, object);
         if (field_at(object, "metadata.deletionTimestamp") != NULL)
-            (void)json_object_set_new(json_object_get(object, "metadata"),
-                                      "deletionGracePeriodSeconds", json_integer(0));
+            json_object_set_new(json_object_get(object, "metadata"), "deletionGracePeriodSeconds",
+                                json_integer(0));
         cache->backend->normalize(object);
     }
     return object;
@@ -142,7 +143,7 @@ static struct submission *submission_new(struct cache *cache, const struct core_
                                       .verb = request->verb,
                                       .dry_run = request->dry_run,
                                       .began = cache_begin_read(cache)};
-    (void)snprintf(submission->key, sizeof(submission->key), "%s", request->key);
+    TEXT_COPY(submission->key, request->key);
     return submission;
 }
 
@@ -176,7 +177,7 @@ static void respond_reply(struct api_request *request, const struct submission *
 {
     char holds[24];
     if (reply->holds_ms > 0) {
-        (void)snprintf(holds, sizeof(holds), "%" PRIu64, reply->holds_ms);
+        TEXT_FORMAT(holds, "%" PRIu64, reply->holds_ms);
         respond_header(request, "Shoal-Lease-Holds-Ms", holds);
     }
     if (reply->code == ERROR_NONE) {

@@ -193,7 +193,7 @@ static void finish(struct call *call, bool is_reusable)
 
 static void fail(struct call *call, enum error_code code, const char *message)
 {
-    (void)error_set(&call->error, code, "%s", message);
+    error_set(&call->error, code, "%s", message);
     finish(call, false);
 }
 
@@ -227,7 +227,7 @@ static void report(void *state)
                                  .location = http1_response_header(&call->response, "location", 0),
                                  .body = bytes_of_buf(&call->response.body)};
     if (call->error.code != ERROR_NONE) {
-        (void)error_prefix(&call->error, "%s", buf_text(&call->label));
+        error_prefix(&call->error, "%s", buf_text(&call->label));
         result = (struct call_result){.error = &call->error, .is_throttled = call->is_throttled};
     }
     call->done(call->user, &result);
@@ -261,7 +261,6 @@ static void on_data(void *user, struct bytes data)
 
 static void on_sent(void *user)
 {
-    (void)user;
 }
 
 static void send_request(struct call *call, bool may_reuse);

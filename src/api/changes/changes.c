@@ -241,7 +241,7 @@ json_t *changes_rewind(struct api *api, const struct model_kind_info *kind,
         return NULL;
     /* The event of a deletion has a later revision than the last state. */
     json_t *item = render_object(api, kind, change);
-    (void)json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
-                              revision_json(change->own_revision));
+    json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
+                        revision_json(change->own_revision));
     return item;
 }

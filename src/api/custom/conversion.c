@@ -101,7 +101,7 @@ static bool call_next(struct conversion *conversion)
     const char *api_version = "";
     char uid[MODEL_UID_TEXT_BYTES];
     buf_auto_t body = BUF_INIT;
-    (void)json_array_clear(conversion->sent);
+    json_array_clear(conversion->sent);
     for (size_t i = 0; i < json_array_size(conversion->objects); i++) {
         json_t *object = json_array_get(conversion->objects, i);
         if (api_version[0] == '\0') {
@@ -112,8 +112,8 @@ static bool call_next(struct conversion *conversion)
             continue;
         object = json_copy(object);
         if (conversion->joins_status)
-            (void)json_object_del(object, "status");
-        (void)json_array_append_new(conversion->sent, object);
+            json_object_del(object, "status");
+        json_array_append_new(conversion->sent, object);
     }
     if (api_version[0] == '\0')
         return false;
@@ -135,12 +135,11 @@ static bool call_next(struct conversion *conversion)
 static void join_status(const json_t *original, json_t *converted)
 {
     json_t *extension = json_object_get(converted, "shoal");
-    (void)json_object_del(converted, "status");
-    (void)json_object_set_new(converted, "status",
-                              model_json_copy(json_object_get(original, "status")));
-    (void)json_object_del(extension, STATUS_VERSION);
+    json_object_del(converted, "status");
+    json_object_set_new(converted, "status", model_json_copy(json_object_get(original, "status")));
+    json_object_del(extension, STATUS_VERSION);
     if (json_object_size(extension) == 0)
-        (void)json_object_del(converted, "shoal");
+        json_object_del(converted, "shoal");
 }
 
 static void replace_objects(struct conversion *conversion, const json_t *converted)
@@ -157,7 +156,7 @@ static void replace_objects(struct conversion *conversion, const json_t *convert
             join_status(original, object);
         if (version != NULL)
             model_custom_prune(definitions_load(conversion->api, &version->info), object);
-        (void)json_array_set(conversion->objects, i, object);
+        json_array_set(conversion->objects, i, object);
     }
 }
 
@@ -187,9 +186,9 @@ static void on_response(void *user, const struct call_result *result)
     conversion->call = NULL;
     conversion->is_throttled = result->is_throttled;
     if (take_response(conversion, result, &error) < 0) {
-        (void)error_prefix(&error, "conversion webhook for %.320s, Kind=%s failed",
-                           field_text(json_array_get(conversion->sent, 0), "apiVersion"),
-                           conversion->kind->name);
+        error_prefix(&error, "conversion webhook for %.320s, Kind=%s failed",
+                     field_text(json_array_get(conversion->sent, 0), "apiVersion"),
+                     conversion->kind->name);
         conversion->done(conversion->user, NULL, error.message);
     } else if (call_next(conversion)) {
         return;

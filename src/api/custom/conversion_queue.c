@@ -111,7 +111,7 @@ void conversion_queue_push(struct conversion_queue *queue, unsigned tag, json_t 
     model_json_write(item, &text);
     queue->size_bytes += text.size_bytes;
     queue->tags[json_array_size(queue->items)] = (uint8_t)tag;
-    (void)json_array_append_new(queue->items, item);
+    json_array_append_new(queue->items, item);
 }
 
 static void on_converted(void *user, json_t *objects, const char *failure)
@@ -119,7 +119,7 @@ static void on_converted(void *user, json_t *objects, const char *failure)
     struct conversion_queue *queue = user;
     queue->conversion = NULL;
     queue->size_bytes = 0;
-    (void)json_array_clear(queue->items);
+    json_array_clear(queue->items);
     for (size_t i = 0; i < json_array_size(objects); i++)
         pass_on(queue, queue->tags[i], json_incref(json_array_get(objects, i)));
     queue->sink.resume(queue->sink.state, failure);

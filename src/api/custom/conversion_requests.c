@@ -27,7 +27,7 @@ void conversion_respond_failure(struct api_request *request, const char *failure
 static json_t *conversion_input(const struct model_kind_info *kind, json_t *object)
 {
     json_t *content = json_copy(object);
-    (void)json_object_set_new(
+    json_object_set_new(
         content, "metadata",
         json_pack("[s, s, O?, O?]", kind->api_version, field_text(object, "metadata.name"),
                   field_at(object, "metadata.labels"), field_at(object, "metadata.annotations")));
@@ -40,7 +40,7 @@ static json_t *with_metadata_of(const json_t *object, const json_t *converted)
     json_t *result = model_json_copy(converted);
     json_t *metadata = model_json_copy(json_object_get(object, "metadata"));
     conversion_copy_metadata(converted, metadata);
-    (void)json_object_set_new(result, "metadata", metadata);
+    json_object_set_new(result, "metadata", metadata);
     return result;
 }
 
@@ -48,8 +48,8 @@ void conversion_copy_metadata(const json_t *converted, json_t *metadata)
 {
     static const char *const names[] = {"labels", "annotations"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        (void)json_object_del(metadata, names[i]);
-        (void)json_object_set_new(
+        json_object_del(metadata, names[i]);
+        json_object_set_new(
             metadata, names[i],
             model_json_copy(json_object_get(json_object_get(converted, "metadata"), names[i])));
     }

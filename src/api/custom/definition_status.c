@@ -39,10 +39,10 @@ static json_t *stored_versions(struct api *api, const struct store_object *objec
             ? slice_member(status->body, "status")
             : slice_member(object->body, "shoal");
     json_t *given = slice_parse(slice_member(source, "storedVersions")), *names = json_array();
-    (void)json_array_extend(names, given);
+    json_array_extend(names, given);
     json_decref(given);
     if (!json_list_has(names, storage_version(spec)))
-        (void)json_array_append_new(names, json_string(storage_version(spec)));
+        json_array_append_new(names, json_string(storage_version(spec)));
     return names;
 }
 
@@ -95,10 +95,10 @@ void definition_finish(struct api *api, struct model_object *object)
         json_t *names = stored_versions(api, update.current, update.before->spec, &status_hlc);
         json_auto_t *holder = json_pack("{s:{}}", "shoal");
         if (!json_list_has(names, storage))
-            (void)json_array_append_new(names, json_string(storage));
+            json_array_append_new(names, json_string(storage));
         if (status_hlc != 0)
             model_custom_supersede_status(status_hlc, holder);
-        (void)json_object_set_new(json_object_get(holder, "shoal"), "storedVersions", names);
+        json_object_set_new(json_object_get(holder, "shoal"), "storedVersions", names);
         model_json_write(json_object_get(holder, "shoal"), &text);
         insert_record(object, bytes_of_buf(&text));
     }
@@ -167,19 +167,16 @@ bool definition_admit(struct api_request *request, const struct model_object *ob
 bool definition_complete_status(struct api_request *request, const struct resource_path *path,
                                 const json_t *object, json_t *status)
 {
-    (void)request, (void)path;
     if (json_array_size(json_object_get(status, "storedVersions")) == 0)
-        (void)json_object_set_new(
-            status, "storedVersions",
-            json_pack("[s]", storage_version(json_object_get(object, "spec"))));
+        json_object_set_new(status, "storedVersions",
+                            json_pack("[s]", storage_version(json_object_get(object, "spec"))));
     return true;
 }
 
 void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
                             json_t *kept)
 {
-    (void)shown, (void)stored;
-    (void)json_object_set(kept, "storedVersions", json_object_get(written, "storedVersions"));
+    json_object_set(kept, "storedVersions", json_object_get(written, "storedVersions"));
 }
 
 /* ---- The computed fields */
@@ -200,18 +197,18 @@ static void add_conditions(const struct definition *definition, json_t *status)
         buf_append_text(&message, "no conflicts found");
     else
         buf_printf(&message, "\"%s\" is already in use", definition->conflict);
-    (void)present_condition(status, "NamesAccepted", is_accepted,
-                            is_accepted ? "NoConflicts" : definition->conflict_reason,
-                            buf_text(&message), since_wall_ms);
+    present_condition(status, "NamesAccepted", is_accepted,
+                      is_accepted ? "NoConflicts" : definition->conflict_reason, buf_text(&message),
+                      since_wall_ms);
     if (definition->is_established)
-        (void)present_condition(status, "Established", true, "InitialNamesAccepted",
-                                "the initial names have been accepted", since_wall_ms);
+        present_condition(status, "Established", true, "InitialNamesAccepted",
+                          "the initial names have been accepted", since_wall_ms);
     else
-        (void)present_condition(status, "Established", false, "NotAccepted",
-                                "not all names are accepted", since_wall_ms);
+        present_condition(status, "Established", false, "NotAccepted", "not all names are accepted",
+                          since_wall_ms);
     if (definition->is_terminating)
-        (void)present_condition(status, "Terminating", true, "InstanceDeletionInProgress",
-                                "CustomResource deletion is in progress", definition->hlc >> 16);
+        present_condition(status, "Terminating", true, "InstanceDeletionInProgress",
+                          "CustomResource deletion is in progress", definition->hlc >> 16);
 }
 
 json_t *definition_status(struct api *api, const struct store_object *object)
@@ -221,14 +218,12 @@ json_t *definition_status(struct api *api, const struct store_object *object)
         json_pack("{s:O*}", "spec", definition != NULL ? definition->model.spec : NULL);
     json_t *status = definition_initial_status(item);
     if (definition != NULL) {
-        (void)json_object_del(status, "conditions");
-        (void)json_object_set_new(
-            status, "storedVersions",
-            stored_versions(api, object, definition->model.spec, &(uint64_t){0}));
+        json_object_del(status, "conditions");
+        json_object_set_new(status, "storedVersions",
+                            stored_versions(api, object, definition->model.spec, &(uint64_t){0}));
         add_conditions(definition, status);
     }
     if (definition != NULL && definition->is_established)
-        (void)json_object_set_new(status, "acceptedNames",
-                                  model_json_copy(field_at(item, "spec.names")));
+        json_object_set_new(status, "acceptedNames", model_json_copy(field_at(item, "spec.names")));
     return status;
 }

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "local_groups.h"
 #include "model/encoding/json_slice.h"
@@ -86,7 +87,7 @@ static void claim_name(struct definition *definition, size_t field, const char *
                name);
     const json_t *holder = json_object_get(taken, buf_text(&text));
     if (holder == NULL) {
-        (void)json_object_set_new(taken, buf_text(&text), json_string(definition->name));
+        json_object_set_new(taken, buf_text(&text), json_string(definition->name));
     } else if (strcmp(json_text(holder), definition->name) != 0 && definition->conflict == NULL) {
         definition->conflict = name;
         definition->conflict_reason = name_fields[field].reason;
@@ -167,7 +168,7 @@ static struct definition *read_definition(struct definitions *definitions, struc
         }
         TAILQ_INSERT_HEAD(&definitions->all, definition, link);
     }
-    (void)snprintf(definition->key, sizeof(definition->key), "%s", object->key);
+    TEXT_COPY(definition->key, object->key);
     definition->name = strrchr(definition->key, '/') + 1;
     memcpy(definition->uid, object->uid, sizeof(definition->uid));
     definition->hlc = object->version.hlc;
@@ -247,7 +248,6 @@ static struct definitions *refreshed(struct api *api)
 
 void definitions_note_change(struct api *api, const char *key)
 {
-    (void)key;
     api->definitions->is_stale = true;
     tick_by(api, 0);
 }
@@ -266,7 +266,7 @@ const struct model_kind_info *definitions_resolve(struct api_request *request)
     char name[MODEL_NAME_CHARS_MAX + 2];
     if (url->resource == NULL)
         return NULL;
-    (void)snprintf(name, sizeof(name), "%s.%s", url->resource, url->group);
+    TEXT_FORMAT(name, "%s.%s", url->resource, url->group);
     struct definition *definition = definitions_find(request->api, name);
     const struct model_custom_version *version =
         definition != NULL && definition->is_established
@@ -290,7 +290,7 @@ bool definitions_fetch(struct api_request *request)
     if (request->fetched_definition || request->url.resource == NULL ||
         !model_group_is_custom(request->url.group) || !core_has_coordinators(core))
         return false;
-    (void)snprintf(name, sizeof(name), "%s.%s", request->url.resource, request->url.group);
+    TEXT_FORMAT(name, "%s.%s", request->url.resource, request->url.group);
     request->fetched_definition =
         model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name);
     if (!request->fetched_definition)

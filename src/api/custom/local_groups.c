@@ -26,14 +26,14 @@ void discovery_add_version(json_t *groups, const char *name, const char *version
     json_t *group = json_object_get(groups, name);
     if (group == NULL) {
         group = json_pack("{s:s, s:[], s:O}", "name", name, "versions", "preferredVersion", item);
-        (void)json_object_set_new(groups, name, group);
+        json_object_set_new(groups, name, group);
     }
     json_t *versions = json_object_get(group, "versions");
     bool known = false;
     JSON_ARRAY_FOREACH (entry, versions)
         known = known || json_equal(entry, item);
     if (!known)
-        (void)json_array_append(versions, item);
+        json_array_append(versions, item);
 }
 
 json_t *discovery_local_groups(struct api *api)
@@ -60,12 +60,12 @@ json_t *apiservices_local_names(struct api *api)
     json_auto_t *groups = discovery_local_groups(api);
     json_t *names = json_pack("{s:b}", "v1.", 1);
     buf_auto_t name = BUF_INIT;
-    (void)json_object_del(groups, MODEL_RESOURCE_METRICS_GROUP);
+    json_object_del(groups, MODEL_RESOURCE_METRICS_GROUP);
     JSON_OBJECT_FOREACH (group_name, group, groups) {
         JSON_ARRAY_FOREACH (version, json_object_get(group, "versions")) {
             buf_clear(&name);
             buf_printf(&name, "%s.%s", field_text(version, "version"), group_name);
-            (void)json_object_set_new(names, buf_text(&name), json_true());
+            json_object_set_new(names, buf_text(&name), json_true());
         }
     }
     return names;

@@ -69,9 +69,9 @@ bool custom_is_stored_in(struct api *api, const struct store_object *object,
 void custom_set_or_remove(json_t *object, const char *name, json_t *value)
 {
     if (value != NULL)
-        (void)json_object_set_new(object, name, value);
+        json_object_set_new(object, name, value);
     else
-        (void)json_object_del(object, name);
+        json_object_del(object, name);
 }
 
 /* As in Kubernetes, an object gets the defaults of the version in which it is stored. */
@@ -97,14 +97,14 @@ void custom_present(struct api *api, const struct store_object *object,
     const bool is_mixed = status.counts && status.api_version[0] != '\0' &&
                           strcmp(status.api_version, api_version) != 0;
     json_t *foreign = is_mixed ? model_json_copy(json_object_get(json, "status")) : NULL;
-    (void)json_object_set_new(json, "apiVersion", json_string(api_version));
+    json_object_set_new(json, "apiVersion", json_string(api_version));
     if (stored != NULL)
         model_custom_complete(definitions_load(api, &stored->info), json);
     if (!is_mixed)
         return;
     custom_set_or_remove(json, "status", foreign);
     if (json_object_get(json, "shoal") == NULL)
-        (void)json_object_set_new(json, "shoal", json_object());
-    (void)json_object_set_new(json_object_get(json, "shoal"), STATUS_VERSION,
-                              json_string(status.api_version));
+        json_object_set_new(json, "shoal", json_object());
+    json_object_set_new(json_object_get(json, "shoal"), STATUS_VERSION,
+                        json_string(status.api_version));
 }

@@ -155,7 +155,6 @@ static bool is_delivered(void *context, const struct event_namespace *namespace,
                          const struct text_entry *entry)
 {
     const struct holders *holders = context;
-    (void)namespace;
     return entry->mark == holders->identity;
 }
 

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 
 struct entry {
@@ -149,18 +150,18 @@ static json_t *reference(const struct model_kind_info *kind, const char *namespa
     json_t *json = json_pack("{s:s, s:s, s:s}", "kind", kind->name, "apiVersion", kind->api_version,
                              "name", name);
     if (namespace_name[0] != '\0')
-        (void)json_object_set_new(json, "namespace", json_string(namespace_name));
+        json_object_set_new(json, "namespace", json_string(namespace_name));
     return json;
 }
 
 static json_t *involved(const struct entry *entry)
 {
     json_t *json = reference(entry->kind, entry->namespace_name, entry->name);
-    (void)json_object_set_new(json, "uid", json_string(entry->uid));
+    json_object_set_new(json, "uid", json_string(entry->uid));
     if (entry->container[0] != '\0') {
         char path[300];
-        (void)snprintf(path, sizeof(path), "spec.containers{%s}", entry->container);
-        (void)json_object_set_new(json, "fieldPath", json_string(path));
+        TEXT_FORMAT(path, "spec.containers{%s}", entry->container);
+        json_object_set_new(json, "fieldPath", json_string(path));
     }
     return json;
 }
@@ -170,8 +171,7 @@ static json_t *metadata_of(const struct entry *entry)
     char name[MODEL_NAME_CHARS_MAX + 20], uid_text[MODEL_UID_TEXT_BYTES];
     const uint64_t words[4] = {entry->id, hash64(entry->uid, strlen(entry->uid), 0)};
     uint8_t uid[16];
-    (void)snprintf(name, sizeof(name), "%.*s.%016" PRIx64, MODEL_NAME_CHARS_MAX - 17, entry->name,
-                   entry->id);
+    TEXT_FORMAT(name, "%.*s.%016" PRIx64, MODEL_NAME_CHARS_MAX - 17, entry->name, entry->id);
     model_uid_generate(words, 0, uid);
     /* Events of cluster-scoped objects are in the default namespace, as in Kubernetes. */
     const char *namespace_name =
@@ -204,9 +204,8 @@ static json_t *present(const struct event_ring *ring, const struct entry *entry)
         "source", "component", component, "host", ring->node_name, "reportingComponent", component,
         "reportingInstance", ring->node_name);
     if (entry->owner_kind != NULL)
-        (void)json_object_set_new(
-            json, "related",
-            reference(entry->owner_kind, entry->namespace_name, entry->owner_name));
+        json_object_set_new(json, "related",
+                            reference(entry->owner_kind, entry->namespace_name, entry->owner_name));
     return json;
 }
 

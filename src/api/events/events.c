@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "event_ring.h"
 #include "events_internal.h"
 #include "history/history.h"
@@ -52,10 +53,10 @@ static void normalize(json_t *event)
     static const char *const texts[] = {"reportingComponent", "reportingInstance"};
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
         if (json_object_get(event, times[i]) == NULL)
-            (void)json_object_set_new(event, times[i], json_null());
+            json_object_set_new(event, times[i], json_null());
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         if (json_object_get(event, texts[i]) == NULL)
-            (void)json_object_set_new(event, texts[i], json_string(""));
+            json_object_set_new(event, texts[i], json_string(""));
 }
 
 void api_object_event(struct api *api, const struct api_object_event *event)
@@ -101,8 +102,7 @@ static struct operation *operation_new(struct api *api, void (*attempt)(struct o
     struct operation *operation = MEM_NEW(struct operation);
     *operation = (struct operation){
         .api = api, .attempt = attempt, .begin_boot_ms = api_now(api).boot_ms, .user = user};
-    (void)snprintf(operation->namespace_name, sizeof(operation->namespace_name), "%s",
-                   namespace_name);
+    TEXT_COPY(operation->namespace_name, namespace_name);
     return operation;
 }
 
@@ -112,7 +112,7 @@ static struct operation *operation_of_key(struct api *api, void (*attempt)(struc
     struct model_key parsed;
     ASSERT(model_key_parse(key, &parsed));
     struct operation *operation = operation_new(api, attempt, parsed.namespace_name, user);
-    (void)snprintf(operation->key, sizeof(operation->key), "%s", key);
+    TEXT_COPY(operation->key, key);
     operation->done = done;
     return operation;
 }
@@ -283,8 +283,8 @@ static bool is_own_write(const struct operation *operation, const struct text_ob
     if (operation->failures_count == 0 || held->deleted != operation->write.deletes)
         return false;
     json_auto_t *theirs = text_object_parse(held), *own = json_deep_copy(operation->write.object);
-    (void)json_object_del(json_object_get(theirs, "metadata"), "resourceVersion");
-    (void)json_object_del(json_object_get(own, "metadata"), "resourceVersion");
+    json_object_del(json_object_get(theirs, "metadata"), "resourceVersion");
+    json_object_del(json_object_get(own, "metadata"), "resourceVersion");
     return json_equal(theirs, own);
 }
 

@@ -28,8 +28,8 @@ struct fact_scan {
 
 static const char *copy(struct bytes bytes, char *text, size_t text_bytes_max)
 {
-    (void)snprintf(text, text_bytes_max, "%.*s", (int)bytes.size_bytes,
-                   bytes.size_bytes > 0 ? (const char *)bytes.data : "");
+    snprintf(text, text_bytes_max, "%.*s", (int)bytes.size_bytes,
+             bytes.size_bytes > 0 ? (const char *)bytes.data : "");
     return text;
 }
 
@@ -49,7 +49,7 @@ __attribute__((format(printf, 5, 6))) static void note(struct fact_scan *fact_sc
             return;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(message, sizeof(message), format, arguments);
+    vsnprintf(message, sizeof(message), format, arguments);
     va_end(arguments);
     fact_scan->event.warning = warning;
     fact_scan->event.reason = reason;

@@ -8,6 +8,7 @@
 #include "api/ingress.h"
 #include "base/backoff.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "events.h"
 #include "lookup/lookup.h"
@@ -120,8 +121,6 @@ static void on_progress(void *context, const struct api_object_event *event)
 /* Discards the Events of an adopted pod, because the agent reported them before it restarted. */
 static void discard_event(void *context, const struct api_object_event *event)
 {
-    (void)context;
-    (void)event;
 }
 
 void record_assignment(struct api *api, struct bytes pod_uid)
@@ -158,8 +157,8 @@ static void emit_member(struct api *api, const struct core_member *member, bool 
                         const char *reason, const char *message)
 {
     char name[256], id[17], text[400];
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    (void)snprintf(text, sizeof(text), "Node %s %s", nodes_name(api, member->node, name), message);
+    TEXT_FORMAT(id, "%016" PRIx64, member->node);
+    TEXT_FORMAT(text, "Node %s %s", nodes_name(api, member->node, name), message);
     api_object_event(api, &(struct api_object_event){.kind = &model_kind_node,
                                                      .namespace_name = "",
                                                      .name = name,
@@ -228,7 +227,7 @@ static void emit_workload(struct api *api, const struct store_object *object, bo
     const struct model_kind_info *kind = model_gateway_kind_of(object->key) == MODEL_GATEWAY
                                              ? &model_gateway_kinds[MODEL_GATEWAY].info
                                              : model_kind_info(key.kind);
-    (void)model_uid_format(object->uid, uid);
+    model_uid_format(object->uid, uid);
     api_object_event(api, &(struct api_object_event){.kind = kind,
                                                      .namespace_name = key.namespace_name,
                                                      .name = key.name,
@@ -244,10 +243,10 @@ static void emit_scaled(struct api *api, const struct store_object *object, int6
 {
     char text[100];
     if (before < 0)
-        (void)snprintf(text, sizeof(text), "Scaled up to %" PRId64 " replicas", after);
+        TEXT_FORMAT(text, "Scaled up to %" PRId64 " replicas", after);
     else
-        (void)snprintf(text, sizeof(text), "Scaled %s from %" PRId64 " to %" PRId64 " replicas",
-                       after > before ? "up" : "down", before, after);
+        TEXT_FORMAT(text, "Scaled %s from %" PRId64 " to %" PRId64 " replicas",
+                    after > before ? "up" : "down", before, after);
     emit_workload(api, object, false, "ScalingReplicaSet", text);
 }
 
@@ -261,8 +260,7 @@ void record_created(struct api *api, const struct store_object *owner,
         object->version.node != relay_self(api) || !model_key_parse(object->key, &key) ||
         !model_kind_is_workload(model_kind_info(key.kind)))
         return;
-    (void)snprintf(text, sizeof(text), "Created %s %s", model_kind_info(key.kind)->singular,
-                   key.name);
+    TEXT_FORMAT(text, "Created %s %s", model_kind_info(key.kind)->singular, key.name);
     emit_workload(api, owner, false, "SuccessfulCreate", text);
 }
 

@@ -58,13 +58,13 @@ json_t *addresspool_status(struct api *api, const struct store_object *object)
         if (!is_in_pool(&pool, addresses[i].ip))
             continue;
         const struct floating_choice choice = floating_choose(nodes, &addresses[i]);
-        (void)json_array_append_new(list, present_address(api, &addresses[i], &choice));
+        json_array_append_new(list, present_address(api, &addresses[i], &choice));
         if (why.size_bytes == 0)
             reason = floating_explain(addresses[i].ip, &choice, &why);
     }
-    (void)present_condition(status, "Ready", why.size_bytes == 0, reason,
-                            why.size_bytes > 0 ? buf_text(&why) : "each address in use has a node",
-                            object->version.hlc >> 16);
+    present_condition(status, "Ready", why.size_bytes == 0, reason,
+                      why.size_bytes > 0 ? buf_text(&why) : "each address in use has a node",
+                      object->version.hlc >> 16);
     arena_fini(&arena);
     model_address_pool_fini(&pool);
     return status;
@@ -112,7 +112,7 @@ bool addresspool_admit(struct api_request *request, const struct model_object *o
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t stored_count = 0, others_count = 0;
-    (void)model_key_format(&object->key, key);
+    model_key_format(&object->key, key);
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     const struct number_range range = core_service_range(request->api->host.core);
     size_t count = size_of(body);
@@ -148,8 +148,7 @@ void floating_list_ingress(struct api *api, json_t *list)
         services_floating(core_services(api->host.core), &count);
     for (size_t i = 0; i < count; i++)
         if (addresses[i].ingress)
-            (void)json_array_append_new(list,
-                                        json_pack("{s:o}", "ip", present_ipv4(addresses[i].ip)));
+            json_array_append_new(list, json_pack("{s:o}", "ip", present_ipv4(addresses[i].ip)));
 }
 
 json_t *floating_list_api(struct api *api)
@@ -167,9 +166,9 @@ json_t *floating_list_api(struct api *api)
         const struct floating_choice choice = floating_choose(nodes, &addresses[i]);
         if (addresses[i].api && choice.problem == FLOATING_OK &&
             core_member(core, choice.node, &member))
-            (void)json_array_append_new(list, json_sprintf("%s:%u",
-                                                           model_ipv4_format(addresses[i].ip, text),
-                                                           (unsigned)member.record->api_port));
+            json_array_append_new(list,
+                                  json_sprintf("%s:%u", model_ipv4_format(addresses[i].ip, text),
+                                               (unsigned)member.record->api_port));
     }
     arena_fini(&arena);
     return list;

@@ -10,6 +10,7 @@
 #include "base/json_list.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "history.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -109,7 +110,7 @@ static void merge_warning(struct history_result *result, json_t *event)
     if (json_object_size(result->events) >= ALL_WARNINGS_MAX)
         result->is_truncated = true;
     else if (json_is_object(event))
-        (void)json_object_set_nocheck(result->events, buf_text(&key), event);
+        json_object_set_nocheck(result->events, buf_text(&key), event);
 }
 
 static json_t *merged_items(const struct history_result *result)
@@ -118,12 +119,12 @@ static json_t *merged_items(const struct history_result *result)
     const uint64_t first = result->since_wall_ms / 1000 / HISTORY_STEP_S;
     for (size_t i = 0; i < HISTORY_STEPS_MAX; i++)
         if (result->steps[i].is_known)
-            (void)json_array_append_new(items, json_pack("[I, I, I]",
-                                                         (json_int_t)((first + i) * HISTORY_STEP_S),
-                                                         (json_int_t)result->steps[i].cpu_milli,
-                                                         (json_int_t)result->steps[i].memory_kib));
+            json_array_append_new(items,
+                                  json_pack("[I, I, I]", (json_int_t)((first + i) * HISTORY_STEP_S),
+                                            (json_int_t)result->steps[i].cpu_milli,
+                                            (json_int_t)result->steps[i].memory_kib));
     JSON_OBJECT_FOREACH (key, event, result->events)
-        (void)json_array_append(items, event);
+        json_array_append(items, event);
     return items;
 }
 
@@ -202,7 +203,7 @@ static uint64_t point_value(const json_t *point, size_t index)
 static void take_history_page(void *state, const json_t *page)
 {
     struct history_result *result = state;
-    (void)json_object_set_new(result->responders, field_text(page, "node"), json_true());
+    json_object_set_new(result->responders, field_text(page, "node"), json_true());
     result->is_truncated = result->is_truncated || field_true(page, "truncated");
     JSON_ARRAY_FOREACH (item, field_at(page, "items"))
         if (result->is_usage)
@@ -227,11 +228,10 @@ static void finish_history(void *state, struct api_request *request)
     CORE_MEMBERS_FOREACH (member, request->api->host.core) {
         const struct bytes name = member->record->name;
         char id[17];
-        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        TEXT_FORMAT(id, "%016" PRIx64, member->node);
         if (member->status != CORE_MEMBER_LEFT && !member->banned &&
             json_object_get(result->responders, id) == NULL)
-            (void)json_array_append_new(absent,
-                                        json_stringn((const char *)name.data, name.size_bytes));
+            json_array_append_new(absent, json_stringn((const char *)name.data, name.size_bytes));
     }
     respond_json(request, 200,
                  json_pack("{s:o, s:b, s:o}", "items", items, "truncated",

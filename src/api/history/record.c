@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "history.h"
 #include "lookup/lookup.h"
@@ -138,8 +139,8 @@ void api_history_add_pod(struct api *api, const uint8_t pod_uid[static 16], uint
     const struct model_kind_info *kind = model_kind_info(workload.kind);
     /* A Job may use thousands of slots, one after another. */
     const uint32_t ordinal = kind->runs_to_completion ? 0 : assignment->slot.ordinal;
-    (void)snprintf(pod_name, sizeof(pod_name), "%.*s", (int)assignment->pod_name.size_bytes,
-                   (const char *)assignment->pod_name.data);
+    TEXT_FORMAT(pod_name, "%.*s", (int)assignment->pod_name.size_bytes,
+                (const char *)assignment->pod_name.data);
     draft_about(&draft, model_kind_pod.name, pod_name);
     if (!kind->standalone)
         draft_about(&draft, kind->name, workload.name);
@@ -207,11 +208,11 @@ void history_add_event(struct api *api, const json_t *event, bool is_own)
     json_auto_t *before =
         entry != NULL ? json_loadb((const char *)entry->data, entry->size_bytes, 0, NULL) : NULL;
     json_auto_t *kept = shortened_event(event);
-    (void)json_object_set_new(kept, "count", json_integer(field_number(before, "count", 0) + 1));
+    json_object_set_new(kept, "count", json_integer(field_number(before, "count", 0) + 1));
     field_set_time(kept, "firstTimestamp", now_wall_ms);
     field_set_time(kept, "lastTimestamp", now_wall_ms);
     if (field_at(before, "firstTimestamp") != NULL)
-        (void)json_object_set(kept, "firstTimestamp", field_at(before, "firstTimestamp"));
+        json_object_set(kept, "firstTimestamp", field_at(before, "firstTimestamp"));
     buf_auto_t text = BUF_INIT;
     model_json_write(kept, &text);
     draft_commit(&draft, bytes_of_buf(&text), HISTORY_NEW_WARNING);

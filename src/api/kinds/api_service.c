@@ -105,13 +105,13 @@ static void fill_service(json_t *object, json_t *labels, uint32_t cluster_ip, js
 {
     char ip[MODEL_IPV4_TEXT_BYTES];
     (void)model_ipv4_format(cluster_ip, ip);
-    (void)json_object_set_new(json_object_get(object, "metadata"), "labels", labels);
-    (void)json_object_set_new(
-        object, "spec",
-        json_pack("{s:s, s:s, s:[s], s:[s], s:s, s:s, s:s, s:o}", "type", "ClusterIP", "clusterIP",
-                  ip, "clusterIPs", ip, "ipFamilies", "IPv4", "ipFamilyPolicy", "SingleStack",
-                  "internalTrafficPolicy", "Cluster", "sessionAffinity", "None", "ports", ports));
-    (void)json_object_set_new(object, "status", json_pack("{s:{}}", "loadBalancer"));
+    json_object_set_new(json_object_get(object, "metadata"), "labels", labels);
+    json_object_set_new(object, "spec",
+                        json_pack("{s:s, s:s, s:[s], s:[s], s:s, s:s, s:s, s:o}", "type",
+                                  "ClusterIP", "clusterIP", ip, "clusterIPs", ip, "ipFamilies",
+                                  "IPv4", "ipFamilyPolicy", "SingleStack", "internalTrafficPolicy",
+                                  "Cluster", "sessionAffinity", "None", "ports", ports));
+    json_object_set_new(object, "status", json_pack("{s:{}}", "loadBalancer"));
 }
 
 static void fill(struct api *api, json_t *object)

@@ -9,6 +9,7 @@
 #include "base/compare.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "custom/local_groups.h"
 #include "implicit.h"
 #include "kinds.h"
@@ -32,8 +33,8 @@ bool apiservices_is_builtin(const char *name)
 static json_t *local_status(wall_ms_t since_wall_ms)
 {
     json_t *status = json_object();
-    (void)present_condition(status, "Available", true, "Local",
-                            "Local APIServices are always available", since_wall_ms);
+    present_condition(status, "Available", true, "Local", "Local APIServices are always available",
+                      since_wall_ms);
     return status;
 }
 
@@ -47,8 +48,8 @@ json_t *apiservice_status(struct api *api, const struct store_object *object)
         return local_status(object->created_wall_ms);
     json_t *status = json_object(), *message = present_text(bytes_of_buf(&extension->message));
     if (extension->reason != NULL)
-        (void)present_condition(status, "Available", extension->is_available, extension->reason,
-                                json_text(message), extension->since_wall_ms);
+        present_condition(status, "Available", extension->is_available, extension->reason,
+                          json_text(message), extension->since_wall_ms);
     json_decref(message);
     return status;
 }
@@ -67,12 +68,12 @@ static json_t *present_local(struct api *api, const char *name)
     const bool is_builtin = apiservices_is_builtin(name);
     const char *group = group_of(name);
     json_t *metadata = implicit_cluster_metadata(api, name);
-    (void)json_object_set_new(metadata, "labels",
-                              json_pack("{s:s}", "kube-aggregator.kubernetes.io/automanaged",
-                                        is_builtin ? "onstart" : "true"));
+    json_object_set_new(metadata, "labels",
+                        json_pack("{s:s}", "kube-aggregator.kubernetes.io/automanaged",
+                                  is_builtin ? "onstart" : "true"));
     json_t *status = local_status(0);
-    (void)json_object_set(json_array_get(json_object_get(status, "conditions"), 0),
-                          "lastTransitionTime", json_object_get(metadata, "creationTimestamp"));
+    json_object_set(json_array_get(json_object_get(status, "conditions"), 0), "lastTransitionTime",
+                    json_object_get(metadata, "creationTimestamp"));
     return json_pack("{s:s, s:s, s:o, s:{s:s*, s:s%, s:i, s:i}, s:o}", "apiVersion",
                      model_kind_apiservice.api_version, "kind", model_kind_apiservice.name,
                      "metadata", metadata, "spec", "group", group[0] != '\0' ? group : NULL,
@@ -84,7 +85,6 @@ static json_t *present_local(struct api *api, const char *name)
 json_t *apiservices_find(struct api *api, const char *namespace_name, const char *name)
 {
     struct store_object object;
-    (void)namespace_name;
     if (apiservices_find_stored(api, name, &object))
         return present_object(api, &object, &model_kind_apiservice);
     return json_object_get(known_local_names(api), name) != NULL ? present_local(api, name) : NULL;
@@ -97,7 +97,7 @@ bool apiservices_each(struct api *api, const char *namespace_name, struct list_c
 {
     json_t *names = json_deep_copy(known_local_names(api)), *value = NULL;
     CORE_OBJECTS_FOREACH (object, api->host.core, APISERVICES_PREFIX, .is_raw = true)
-        (void)json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true());
+        json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true());
     const char **sorted = MEM_NEW_ARRAY(const char *, json_object_size(names)), *name = NULL;
     size_t count = 0, added_count = 0;
     json_object_foreach(names, name, value)
@@ -108,7 +108,7 @@ bool apiservices_each(struct api *api, const char *namespace_name, struct list_c
     qsort(sorted, count, sizeof(*sorted), compare_string_items);
     while (added_count < count &&
            add(context, apiservices_find(api, namespace_name, sorted[added_count])))
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", sorted[added_count++]);
+        TEXT_COPY(cursor->after, sorted[added_count++]);
     mem_free(sorted);
     json_decref(names);
     return added_count == count;

@@ -47,7 +47,7 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
         json_decref(object);
         return false;
     }
-    (void)model_key_format(&key, ret_target->key);
+    model_key_format(&key, ret_target->key);
     ret_target->scale = scale_of_object(ret_target->kind, object);
     return true;
 }
@@ -73,8 +73,8 @@ static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *statu
     size_t at = sizeof(reasons) / sizeof(reasons[0]) - 1;
     while (at > 0 && strcmp(limit, reasons[at][0]) != 0)
         at--;
-    (void)present_condition(status, "ScalingLimited", at > 0, reasons[at][0], reasons[at][1],
-                            since_wall_ms);
+    present_condition(status, "ScalingLimited", at > 0, reasons[at][0], reasons[at][1],
+                      since_wall_ms);
 }
 
 static void show_decision(const struct store_object *decision, json_t *status)
@@ -83,11 +83,11 @@ static void show_decision(const struct store_object *decision, json_t *status)
     const struct kube_scale_decision_failure *failure = spec->failure;
     buf_auto_t reason = BUF_INIT;
     buf_printf(&reason, "FailedGet%sMetric", failure->type);
-    (void)json_object_set_new(status, "currentMetrics", slice_parse(spec->current_metrics));
-    (void)present_condition(status, "ScalingActive", !failure->is_set,
-                            failure->is_set ? buf_text(&reason) : "ValidMetricFound", spec->reason,
-                            failure->since_wall_ms != 0 ? failure->since_wall_ms
-                                                        : decision->created_wall_ms);
+    json_object_set_new(status, "currentMetrics", slice_parse(spec->current_metrics));
+    present_condition(status, "ScalingActive", !failure->is_set,
+                      failure->is_set ? buf_text(&reason) : "ValidMetricFound", spec->reason,
+                      failure->since_wall_ms != 0 ? failure->since_wall_ms
+                                                  : decision->created_wall_ms);
     if (!failure->is_set)
         show_limit(spec->limit, decision->created_wall_ms, status);
 }
@@ -100,28 +100,27 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
 {
     const wall_ms_t created_wall_ms = autoscaler->created_wall_ms;
     int64_t wanted = field_number(target, "spec.replicas", 1);
-    (void)json_object_set_new(status, "currentReplicas",
-                              json_integer(field_number(target, "status.replicas", 0)));
-    (void)json_object_set_new(status, "desiredReplicas", json_integer(wanted));
-    (void)present_condition(status, "AbleToScale", true, "SucceededGetScale",
-                            "the scale target exists", created_wall_ms);
+    json_object_set_new(status, "currentReplicas",
+                        json_integer(field_number(target, "status.replicas", 0)));
+    json_object_set_new(status, "desiredReplicas", json_integer(wanted));
+    present_condition(status, "AbleToScale", true, "SucceededGetScale", "the scale target exists",
+                      created_wall_ms);
     if (wanted == 0 && !autoscaled_is_idle(api, key)) {
-        (void)present_condition(status, "ScalingActive", false, "ScalingDisabled",
-                                "the target is scaled to 0; scale it up to resume autoscaling",
-                                created_wall_ms);
+        present_condition(status, "ScalingActive", false, "ScalingDisabled",
+                          "the target is scaled to 0; scale it up to resume autoscaling",
+                          created_wall_ms);
         return;
     }
     const struct store_object *decision = autoscaled_decision(api, key);
     const bool has_decision = decision != NULL;
     if (has_decision && is_of_rival(api, autoscaler, decision->body))
-        (void)present_condition(status, "ScalingActive", false, "AmbiguousSelector",
-                                "another autoscaler controls the same target", created_wall_ms);
+        present_condition(status, "ScalingActive", false, "AmbiguousSelector",
+                          "another autoscaler controls the same target", created_wall_ms);
     else if (has_decision)
         show_decision(decision, status);
     else
-        (void)present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
-                                "no metrics are available for the target's pods yet",
-                                created_wall_ms);
+        present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
+                          "no metrics are available for the target's pods yet", created_wall_ms);
 }
 
 json_t *autoscaler_status(struct api *api, const struct store_object *object)
@@ -134,10 +133,10 @@ json_t *autoscaler_status(struct api *api, const struct store_object *object)
         fill_status(api, target.scale, target.key, object, status);
         json_decref(target.scale);
     } else {
-        (void)present_condition(status, "AbleToScale", false, "FailedGetScale",
-                                "the object named in scaleTargetRef does not exist, or has no "
-                                "scale subresource",
-                                object->created_wall_ms);
+        present_condition(status, "AbleToScale", false, "FailedGetScale",
+                          "the object named in scaleTargetRef does not exist, or has no "
+                          "scale subresource",
+                          object->created_wall_ms);
     }
     json_decref(json);
     return status;

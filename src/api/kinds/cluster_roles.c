@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "implicit.h"
 #include "lookup/lookup.h"
@@ -75,12 +76,12 @@ static json_t *rules_of(enum access_role role)
                                                .namespace_name = "x",
                                                .name = ""};
             if ((i < 3 || info->writable) && access_permits(&user, &attrs))
-                (void)json_array_append_new(permitted, json_string(verbs[i]));
+                json_array_append_new(permitted, json_string(verbs[i]));
         }
         if (json_array_size(permitted) > 0)
-            (void)json_array_append_new(rules, json_pack("{s:O, s:[s], s:[s]}", "verbs", permitted,
-                                                         "apiGroups", info->group, "resources",
-                                                         info->plural));
+            json_array_append_new(rules,
+                                  json_pack("{s:O, s:[s], s:[s]}", "verbs", permitted, "apiGroups",
+                                            info->group, "resources", info->plural));
     }
     return rules;
 }
@@ -96,15 +97,15 @@ static json_t *builtin_new(size_t index)
                   "metadata", "name", name, "resourceVersion", "1", "labels", labels);
     char label[64];
     if (builtins[index].rules != NULL) {
-        (void)json_object_set_new(role, "rules", json_loads(builtins[index].rules, 0, NULL));
+        json_object_set_new(role, "rules", json_loads(builtins[index].rules, 0, NULL));
         return role;
     }
-    (void)snprintf(label, sizeof(label), AGGREGATE_TO "%s", name);
-    (void)json_object_set_new(labels, label, json_string("true"));
+    TEXT_FORMAT(label, AGGREGATE_TO "%s", name);
+    json_object_set_new(labels, label, json_string("true"));
     if (builtins[index].parent_label != NULL)
-        (void)json_object_set_new(labels, builtins[index].parent_label, json_string("true"));
-    (void)json_object_set_new(role, "rules", rules_of(builtins[index].level));
-    (void)json_object_set_new(
+        json_object_set_new(labels, builtins[index].parent_label, json_string("true"));
+    json_object_set_new(role, "rules", rules_of(builtins[index].level));
+    json_object_set_new(
         role, "aggregationRule",
         json_pack("{s:[{s:{s:s}}]}", "clusterRoleSelectors", "matchLabels", label, "true"));
     return role;
@@ -124,7 +125,7 @@ static json_t *clusterrole_parsed(struct api *api, const struct store_object *ob
 {
     if (json_object_get(rights_of(api), object->key) == NULL) {
         json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
-        (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
+        json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
     }
     return json_object_get(api->rights, object->key);
 }
@@ -144,9 +145,9 @@ static json_t *follow_selectors(struct api *api, json_t *role, bool is_reversed)
     json_t *others = json_array();
     json_t *selected = json_pack("[O]", role);
     for (size_t i = 0; i < BUILTINS_COUNT; i++)
-        (void)json_array_append_new(others, builtin_new(i));
+        json_array_append_new(others, builtin_new(i));
     CORE_OBJECTS_FOREACH (object, api->host.core, PREFIX)
-        (void)json_array_append(others, clusterrole_parsed(api, object));
+        json_array_append(others, clusterrole_parsed(api, object));
     JSON_ARRAY_FOREACH (known, selected) {
         bool continues = is_reversed || json_object_get(known, "aggregationRule") != NULL;
         for (size_t j = 0; continues && j < json_array_size(others);) {
@@ -155,8 +156,8 @@ static json_t *follow_selectors(struct api *api, json_t *role, bool is_reversed)
                 j++;
                 continue;
             }
-            (void)json_array_append(selected, other);
-            (void)json_array_remove(others, j);
+            json_array_append(selected, other);
+            json_array_remove(others, j);
         }
     }
     json_decref(others);
@@ -169,8 +170,8 @@ static void add_new_rules(const json_t *more, json_t *seen, json_t *rules)
     JSON_ARRAY_FOREACH (item, more) {
         char *text = json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS);
         if (text != NULL && json_object_get(seen, text) == NULL) {
-            (void)json_object_set_new(seen, text, json_true());
-            (void)json_array_append(rules, item);
+            json_object_set_new(seen, text, json_true());
+            json_array_append(rules, item);
         }
         free(text);
     }
@@ -212,14 +213,14 @@ json_t *clusterroles_including(struct api *api, json_t *role)
 static json_t *computed_rules(struct api *api)
 {
     if (json_object_get(rights_of(api), COMPUTED) == NULL)
-        (void)json_object_set_new(api->rights, COMPUTED, json_object());
+        json_object_set_new(api->rights, COMPUTED, json_object());
     return json_object_get(api->rights, COMPUTED);
 }
 
 void clusterroles_forget(struct api *api, const char *key)
 {
-    (void)json_object_del(api->rights, key);
-    (void)json_object_del(api->rights, COMPUTED);
+    json_object_del(api->rights, key);
+    json_object_del(api->rights, COMPUTED);
 }
 
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role)
@@ -233,7 +234,7 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
     if (json_object_get(computed, name) == NULL) {
         json_auto_t *role = builtin < BUILTINS_COUNT ? builtin_new(builtin)
                                                      : json_incref(clusterrole_parsed(api, object));
-        (void)json_object_set_new(computed, name, clusterroles_rules(api, role));
+        json_object_set_new(computed, name, clusterroles_rules(api, role));
     }
     *ret_role =
         (struct role){.level = builtin < BUILTINS_COUNT ? builtins[builtin].level : ACCESS_NOBODY,
@@ -249,7 +250,7 @@ bool rbac_role_key(const json_t *binding, const char *namespace_name,
     if (!model_key_set(&key, is_local ? MODEL_KIND_ROLE : MODEL_KIND_CLUSTERROLE,
                        is_local ? namespace_name : "", field_text(binding, "roleRef.name")))
         return false;
-    (void)model_key_format(&key, ret_key);
+    model_key_format(&key, ret_key);
     return true;
 }
 
@@ -264,7 +265,7 @@ bool roles_find_computed(struct api *api, const char *key, struct role *ret_role
     if (!implicit_exists(api, &path))
         return false;
     if (json_object_get(rights_of(api), key) == NULL)
-        (void)json_object_set_new(api->rights, key, implicit_present(api, &path));
+        json_object_set_new(api->rights, key, implicit_present(api, &path));
     *ret_role = (struct role){.rules = json_object_get(json_object_get(api->rights, key), "rules")};
     return true;
 }
@@ -281,16 +282,15 @@ static json_t *aggregated_rules(struct api *api, const json_t *json)
 
 void clusterroles_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
-    (void)object;
     if (json_object_get(json, "aggregationRule") != NULL)
-        (void)json_object_set_new(json, "rules", aggregated_rules(api, json));
+        json_object_set_new(json, "rules", aggregated_rules(api, json));
 }
 
 static json_t *present_builtin(struct api *api, size_t index)
 {
     json_t *role = builtin_new(index);
     json_auto_t *more = builtins[index].rules == NULL ? aggregated_rules(api, role) : NULL;
-    (void)json_array_extend(json_object_get(role, "rules"), more);
+    json_array_extend(json_object_get(role, "rules"), more);
     return role;
 }
 
@@ -301,7 +301,7 @@ bool clusterroles_each(struct api *api, const char *namespace_name, struct list_
     for (size_t i = first; cursor->part == 0 && i < BUILTINS_COUNT; i++) {
         if (!add(context, present_builtin(api, i)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", builtins[i].name);
+        TEXT_COPY(cursor->after, builtins[i].name);
     }
     if (cursor->part == 0)
         list_next_part(cursor);
@@ -311,7 +311,6 @@ bool clusterroles_each(struct api *api, const char *namespace_name, struct list_
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name)
 {
     size_t builtin = builtin_find(name);
-    (void)namespace_name;
     if (builtin < BUILTINS_COUNT)
         return present_builtin(api, builtin);
     const struct store_object *object =
@@ -323,12 +322,11 @@ json_t *clusterroles_find(struct api *api, const char *namespace_name, const cha
 void clusterroles_note_change(struct api *api, const char *key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)key;
     CORE_OBJECTS_FOREACH (object, api->host.core, PREFIX)
         if (json_object_get(clusterrole_parsed(api, object), "aggregationRule") != NULL)
             change_note(api, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
     for (size_t i = 0; i < BUILTINS_COUNT; i++) {
-        (void)snprintf(text, sizeof(text), PREFIX "%s", builtins[i].name);
+        TEXT_FORMAT(text, PREFIX "%s", builtins[i].name);
         if (builtins[i].rules == NULL)
             change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
     }

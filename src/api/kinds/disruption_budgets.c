@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -65,7 +66,7 @@ static void add_owned(struct tally *tally, const json_t *pod)
     }
     const json_t *before = json_object_get(tally->owners, uid);
     json_int_t count = json_integer_value(json_array_get(before, 1)) + 1;
-    (void)json_object_set_new(tally->owners, uid, json_pack("[O, I]", owner, count));
+    json_object_set_new(tally->owners, uid, json_pack("[O, I]", owner, count));
 }
 
 static void note_readiness(struct tally *tally, const json_t *pod)
@@ -89,10 +90,10 @@ static bool is_second_pod(struct tally *tally, const json_t *pod)
     char replica[128];
     if (slot[0] == '\0' || kind == NULL || !kind->scalable)
         return false;
-    (void)snprintf(replica, sizeof(replica), "%s/%s/%s", field_text(owner, "uid"),
-                   json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
+    TEXT_FORMAT(replica, "%s/%s/%s", field_text(owner, "uid"),
+                json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
     const bool is_second = json_object_get(tally->replicas, replica) != NULL;
-    (void)json_object_set(tally->replicas, replica, json_true());
+    json_object_set(tally->replicas, replica, json_true());
     return is_second;
 }
 
@@ -195,6 +196,6 @@ json_t *budget_status(struct api *api, const struct store_object *object)
     json_t *condition = present_condition(status, "DisruptionAllowed", state.allowed > 0,
                                           state.allowed > 0 ? "SufficientPods" : "InsufficientPods",
                                           "", since_wall_ms);
-    (void)json_object_set_new(condition, "observedGeneration", json_integer(generation));
+    json_object_set_new(condition, "observedGeneration", json_integer(generation));
     return status;
 }

@@ -23,7 +23,7 @@
 static json_t *reference_of(const struct service *service, const struct service_endpoint *endpoint)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    (void)model_uid_format(endpoint->object_uid, uid);
+    model_uid_format(endpoint->object_uid, uid);
     return json_pack("{s:s, s:s, s:s, s:s}", "kind", "Pod", "namespace", service->namespace_name,
                      "name", endpoint->pod_name, "uid", uid);
 }
@@ -39,8 +39,8 @@ static json_t *ports_of(const struct service *service, const struct service_endp
             json_pack("{s:s, s:i, s:s}", "name", port->name, "port", (int)endpoint->ports[i],
                       "protocol", model_protocol_names[port->protocol]);
         if (port->app_protocol[0] != '\0')
-            (void)json_object_set_new(item, "appProtocol", json_string(port->app_protocol));
-        (void)json_array_append_new(list, item);
+            json_object_set_new(item, "appProtocol", json_string(port->app_protocol));
+        json_array_append_new(list, item);
     }
     return list;
 }
@@ -98,9 +98,9 @@ static json_t *api_metadata(struct api *api, const struct service *service, cons
                                        .namespace_name = service->namespace_name,
                                        .name = name != NULL ? name : service->name};
     json_t *metadata = implicit_metadata(api, &path);
-    (void)json_object_set_new(metadata, "labels",
-                              name != NULL ? json_object()
-                                           : json_pack("{s:s}", LABEL_SKIP_MIRROR, "true"));
+    json_object_set_new(metadata, "labels",
+                        name != NULL ? json_object()
+                                     : json_pack("{s:s}", LABEL_SKIP_MIRROR, "true"));
     return metadata;
 }
 
@@ -115,13 +115,12 @@ bool endpoints_are_generated(const struct service *service)
 static void add_labels(const struct service *service, bool is_slice, json_t *labels)
 {
     const bool is_mirrored = !endpoints_are_generated(service);
-    (void)json_object_set_new(labels,
-                              is_slice ? LABEL_MANAGED_BY : "endpoints.kubernetes.io/managed-by",
-                              json_string(!is_slice     ? "endpoint-controller"
-                                          : is_mirrored ? "endpointslicemirroring-controller.k8s.io"
-                                                        : "endpointslice-controller.k8s.io"));
+    json_object_set_new(labels, is_slice ? LABEL_MANAGED_BY : "endpoints.kubernetes.io/managed-by",
+                        json_string(!is_slice     ? "endpoint-controller"
+                                    : is_mirrored ? "endpointslicemirroring-controller.k8s.io"
+                                                  : "endpointslice-controller.k8s.io"));
     if (!is_mirrored && service->spec->headless)
-        (void)json_object_set_new(labels, "service.kubernetes.io/headless", json_string(""));
+        json_object_set_new(labels, "service.kubernetes.io/headless", json_string(""));
 }
 
 /* Builds the metadata of the slice `name`, or of the Endpoints object if `name` is NULL. It derives
@@ -141,23 +140,23 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
         stored != NULL ? *stored : (struct store_object){.key = NULL};
     json_t *labels = json_object();
     KUBE_FOREACH (label, KUBE_METADATA(stored)->labels)
-        (void)json_object_set_new(labels, label.key, json_string(label.value));
+        json_object_set_new(labels, label.key, json_string(label.value));
     for (uint64_t i = 0; i < 2; i++) {
         uint64_t hash =
             hash64(object.uid, sizeof(object.uid),
                    i + hash64(name != NULL ? name : "", name != NULL ? strlen(name) : 0, 0));
         memcpy(own_uid + 8 * i, &hash, sizeof(hash));
     }
-    (void)model_uid_format(own_uid, uid);
+    model_uid_format(own_uid, uid);
     json_t *metadata = json_pack(
         "{s:s, s:s, s:s, s:o, s:o}", "name", name != NULL ? name : service->name, "namespace",
         service->namespace_name, "uid", uid, "resourceVersion", revision_of_object(api, &object),
         "creationTimestamp", present_time(object.created_wall_ms));
-    (void)json_object_set_new(metadata, "labels", labels);
+    json_object_set_new(metadata, "labels", labels);
     add_labels(service, name != NULL, json_object_get(metadata, "labels"));
     if (name != NULL && model_key_of(&key, source, service->namespace_name, service->name))
-        (void)json_object_set_new(metadata, "ownerReferences",
-                                  json_pack("[o]", model_owner_reference(&key, object.uid)));
+        json_object_set_new(metadata, "ownerReferences",
+                            json_pack("[o]", model_owner_reference(&key, object.uid)));
     return metadata;
 }
 
@@ -173,16 +172,16 @@ static json_t *subset_of(const struct service *service, size_t first)
             continue;
         json_t *address = json_pack("{s:o}", "ip", present_ipv4(endpoint->ip));
         if (endpoint->pod_name[0] != '\0')
-            (void)json_object_set_new(address, "targetRef", reference_of(service, endpoint));
+            json_object_set_new(address, "targetRef", reference_of(service, endpoint));
         if (endpoint->hostname[0] != '\0')
-            (void)json_object_set_new(address, "hostname", json_string(endpoint->hostname));
-        (void)json_array_append_new(is_ready(service, endpoint) ? ready : others, address);
+            json_object_set_new(address, "hostname", json_string(endpoint->hostname));
+        json_array_append_new(is_ready(service, endpoint) ? ready : others, address);
     }
     json_t *subset = json_pack("{s:o}", "ports", ports_of(service, &service->endpoints[first]));
     if (json_array_size(ready) > 0)
-        (void)json_object_set(subset, "addresses", ready);
+        json_object_set(subset, "addresses", ready);
     if (json_array_size(others) > 0)
-        (void)json_object_set(subset, "notReadyAddresses", others);
+        json_object_set(subset, "notReadyAddresses", others);
     if (json_array_size(ready) + json_array_size(others) == 0) {
         json_decref(subset);
         subset = NULL;
@@ -192,17 +191,16 @@ static json_t *subset_of(const struct service *service, size_t first)
 
 json_t *endpoints_present(struct api *api, const struct service *service, size_t index)
 {
-    (void)index;
     json_auto_t *subsets = json_array();
     for (size_t i = 0; i < service->endpoints_count; i++) {
         json_t *subset = is_first(service, i) ? subset_of(service, i) : NULL;
         if (subset != NULL)
-            (void)json_array_append_new(subsets, subset);
+            json_array_append_new(subsets, subset);
     }
     json_t *json = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Endpoints", "metadata",
                              metadata_of(api, service, NULL));
     if (json_array_size(subsets) > 0)
-        (void)json_object_set(json, "subsets", subsets);
+        json_object_set(json, "subsets", subsets);
     return json;
 }
 
@@ -228,11 +226,11 @@ static json_t *endpoint_in_slice(struct api *api, const struct service *service,
     const char *node_name =
         endpoint->node != 0 ? nodes_name(api, endpoint->node, node) : endpoint->node_name;
     if (node_name[0] != '\0')
-        (void)json_object_set_new(json, "nodeName", json_string(node_name));
+        json_object_set_new(json, "nodeName", json_string(node_name));
     if (endpoint->pod_name[0] != '\0')
-        (void)json_object_set_new(json, "targetRef", reference_of(service, endpoint));
+        json_object_set_new(json, "targetRef", reference_of(service, endpoint));
     if (endpoint->hostname[0] != '\0')
-        (void)json_object_set_new(json, "hostname", json_string(endpoint->hostname));
+        json_object_set_new(json, "hostname", json_string(endpoint->hostname));
     return json;
 }
 
@@ -243,8 +241,8 @@ static json_t *slice_of(struct api *api, const struct service *service, size_t i
     buf_auto_t name = BUF_INIT;
     endpoints_slice_name(service, index, &name);
     json_t *metadata = metadata_of(api, service, buf_text(&name));
-    (void)json_object_set_new(json_object_get(metadata, "labels"), MODEL_LABEL_SERVICE_NAME,
-                              json_string(service->name));
+    json_object_set_new(json_object_get(metadata, "labels"), MODEL_LABEL_SERVICE_NAME,
+                        json_string(service->name));
     return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
                      "EndpointSlice", "metadata", metadata, "addressType", "IPv4", "endpoints",
                      endpoints, "ports", ports);
@@ -273,12 +271,12 @@ static void mirror_addresses(const json_t *addresses, bool is_ready, json_t *end
         const json_t *address = json_array_get(addresses, i);
         if (strchr(field_text(address, "ip"), ':') != NULL)
             continue; /* Services do not support IPv6. */
-        (void)json_array_append_new(
-            endpoints,
-            json_pack("{s:[s], s:{s:b}, s:O*, s:O*, s:O*}", "addresses", field_text(address, "ip"),
-                      "conditions", "ready", (int)is_ready, "hostname",
-                      field_at(address, "hostname"), "nodeName", field_at(address, "nodeName"),
-                      "targetRef", field_at(address, "targetRef")));
+        json_array_append_new(endpoints,
+                              json_pack("{s:[s], s:{s:b}, s:O*, s:O*, s:O*}", "addresses",
+                                        field_text(address, "ip"), "conditions", "ready",
+                                        (int)is_ready, "hostname", field_at(address, "hostname"),
+                                        "nodeName", field_at(address, "nodeName"), "targetRef",
+                                        field_at(address, "targetRef")));
     }
 }
 
@@ -290,8 +288,8 @@ static json_t *mirrored_slice(struct api *api, const struct service *service, si
     mirror_addresses(json_object_get(subset, "notReadyAddresses"), false, endpoints);
     for (size_t i = 0; i < json_array_size(json_object_get(subset, "ports")); i++) {
         json_t *port = json_pack("{s:s, s:s}", "name", "", "protocol", "TCP");
-        (void)json_object_update(port, json_array_get(json_object_get(subset, "ports"), i));
-        (void)json_array_append_new(ports, port);
+        json_object_update(port, json_array_get(json_object_get(subset, "ports"), i));
+        json_array_append_new(ports, port);
     }
     return slice_of(api, service, index, endpoints, ports);
 }
@@ -308,8 +306,8 @@ json_t *endpoints_present_slice(struct api *api, const struct service *service, 
                                                      : json_array();
     for (size_t i = first; i < service->endpoints_count; i++)
         if (has_same_ports(service, i, first))
-            (void)json_array_append_new(endpoints,
-                                        endpoint_in_slice(api, service, &service->endpoints[i]));
+            json_array_append_new(endpoints,
+                                  endpoint_in_slice(api, service, &service->endpoints[i]));
     return slice_of(api, service, index, endpoints, ports);
 }
 

@@ -9,6 +9,7 @@
 #include "api/api_service.h"
 #include "base/hash.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "changes/notes.h"
 #include "endpoints.h"
 #include "kinds.h"
@@ -27,8 +28,8 @@ static json_t *with_revision(json_t *object)
     model_json_write(object, &text);
     const uint64_t hash = hash64(text.data, text.size_bytes, 0);
     const uint64_t revision = status_revision_of(object) + (hash >> 56 << 16);
-    (void)json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
-                              revision_of_variant(revision, hash));
+    json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
+                        revision_of_variant(revision, hash));
     return object;
 }
 
@@ -54,7 +55,6 @@ static bool is_generated(struct api *api, const char *namespace_name, const char
 
 static size_t generated_endpoints_count(struct api *api, const struct service *service)
 {
-    (void)api;
     return endpoints_are_generated(service) ? 1 : 0;
 }
 
@@ -102,8 +102,8 @@ static bool add_items(struct listing *listing, const struct service *service)
         listing->stopped = !listing->add(listing->context,
                                          with_revision(listing->present(listing->api, service, i)));
         if (!listing->stopped)
-            (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s/%s %zu",
-                           service->namespace_name, service->name, i);
+            TEXT_FORMAT(listing->cursor->after, "%s/%s %zu", service->namespace_name, service->name,
+                        i);
     }
     return !listing->stopped;
 }
@@ -208,8 +208,8 @@ static json_t *find_generated_slice(struct api *api, const char *namespace_name,
     buf_auto_t own_name = BUF_INIT;
     struct arena arena;
     arena_init(&arena, 0);
-    (void)snprintf(service_name, sizeof(service_name), "%.*s",
-                   dash != NULL ? (int)(dash - name) : MODEL_NAME_CHARS_MAX, name);
+    TEXT_FORMAT(service_name, "%.*s", dash != NULL ? (int)(dash - name) : MODEL_NAME_CHARS_MAX,
+                name);
     const struct service *service = find_service(api, namespace_name, service_name, &arena);
     bool exists = index < endpoints_slices_count(api, service);
     if (exists)
@@ -243,10 +243,10 @@ static void check_endpoint_ips(struct api_request *request, const json_t *groups
                 json_is_string(address) ? json_text(address) : field_text(address, "ip");
             if (!model_service_range_contains(range, model_ipv4_parse(text)))
                 continue;
-            (void)snprintf(warning, sizeof(warning),
-                           "'%s' is in the Service range and gets no traffic; use the address of "
-                           "one of the Service's endpoints",
-                           text);
+            TEXT_FORMAT(warning,
+                        "'%s' is in the Service range and gets no traffic; use the address of "
+                        "one of the Service's endpoints",
+                        text);
             respond_warning(request, warning);
             return;
         }
@@ -298,7 +298,7 @@ static void note(struct api *api, enum model_kind kind, const char *namespace_na
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_key_set(&key, kind, namespace_name, name))
         return;
-    (void)model_key_format(&key, text);
+    model_key_format(&key, text);
     uint64_t hash = note_key_hash(api, text);
     bool was = keyset_has(&api->endpoints, hash);
     if (exists != was)

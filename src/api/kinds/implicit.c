@@ -6,6 +6,7 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
@@ -146,7 +147,7 @@ static bool emit_implicit(struct merge *merge, const char *last)
             continue;
         if (!merge->add(merge->context, implicit_present(merge->api, &path)))
             return false;
-        (void)snprintf(merge->cursor->after, sizeof(merge->cursor->after), "%s", text);
+        TEXT_COPY(merge->cursor->after, text);
     }
     return true;
 }

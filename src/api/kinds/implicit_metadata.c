@@ -16,7 +16,7 @@ bool implicit_key_of(const struct resource_path *path, char text[static MODEL_KE
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name))
         return false;
-    (void)model_key_format(&key, text);
+    model_key_format(&key, text);
     return true;
 }
 
@@ -62,8 +62,8 @@ json_t *implicit_cluster_metadata(struct api *api, const char *name)
 json_t *implicit_namespace_metadata(struct api *api, const char *name)
 {
     json_t *metadata = implicit_cluster_metadata(api, name);
-    (void)json_object_set_new(metadata, "labels",
-                              json_pack("{s:s}", "kubernetes.io/metadata.name", name));
+    json_object_set_new(metadata, "labels",
+                        json_pack("{s:s}", "kubernetes.io/metadata.name", name));
     return metadata;
 }
 

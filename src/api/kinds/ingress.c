@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "floating/floating.h"
 #include "htpasswd/htpasswd.h"
 #include "ingress_faults.h"
@@ -136,7 +137,7 @@ static void check_floating(struct api *api, struct ingress_faults *faults)
 static bool is_port(const struct model_service_port *port, const char *text)
 {
     char number[8];
-    (void)snprintf(number, sizeof(number), "%u", port->port);
+    TEXT_FORMAT(number, "%u", port->port);
     return port->protocol == MODEL_PROTOCOL_TCP &&
            (strcmp(port->name, text) == 0 || strcmp(number, text) == 0);
 }
@@ -279,7 +280,7 @@ static void check_certificates(struct api *api, const struct model_ingress *ingr
                                struct ingress_faults *faults)
 {
     char name[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "%s/%s", ingress->namespace_name, ingress->name);
+    TEXT_FORMAT(name, "%s/%s", ingress->namespace_name, ingress->name);
     core_each_certificate(api->host.core, name, add_certificate_problems, faults);
 }
 
@@ -359,7 +360,7 @@ static void check_auth_server(struct api *api, const struct model_ingress *ingre
     char host[MODEL_NAME_CHARS_MAX + 1];
     size_t spent_bytes = 0;
     if (auth->service[0] == '\0') {
-        (void)snprintf(host, sizeof(host), "%.*s", (int)strcspn(auth->host, ":"), auth->host);
+        TEXT_FORMAT(host, "%.*s", (int)strcspn(auth->host, ":"), auth->host);
         const char *owner = services_host_owner(services, host);
         if (host[0] != '\0' && (owner == NULL || strcmp(owner, ingress->namespace_name) != 0))
             add_fault(faults, INGRESS_FAULT_SETTING, "",
@@ -413,8 +414,7 @@ static json_t *count_requests(struct api *api, const char *key)
     uint64_t total = 0;
     struct model_key parsed;
     if (model_key_parse(key, &parsed))
-        (void)snprintf(count.ingress, sizeof(count.ingress), "%s/%s", parsed.namespace_name,
-                       parsed.name);
+        TEXT_FORMAT(count.ingress, "%s/%s", parsed.namespace_name, parsed.name);
     api->host.ingress->each_route(api->host.context, add_requests, &count);
     for (size_t i = 0; i < sizeof(count.by_code) / sizeof(count.by_code[0]); i++)
         total += count.by_code[i];
@@ -461,8 +461,8 @@ json_t *ingress_status(struct api *api, const struct store_object *object)
                 char text[ADDRESS_TEXT_BYTES_MAX];
                 if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
                     continue;
-                (void)address_format_ip(member->record->address.ip, text);
-                (void)json_array_append_new(nodes, json_pack("{s:s}", "ip", text));
+                address_format_ip(member->record->address.ip, text);
+                json_array_append_new(nodes, json_pack("{s:s}", "ip", text));
             }
     }
     model_ingress_fini(&ingress);
@@ -567,21 +567,21 @@ void ingress_diagnose(struct api *api, const struct store_object *object, json_t
     json_t *messages = json_array();
     ingress_faults_find(api, object, &faults);
     for (size_t i = 0; i < faults.count; i++)
-        (void)json_array_append_new(messages, json_string(faults.items[i].message));
-    (void)json_object_set_new(json_object_get(item, "status"), "shoal",
-                              json_pack("{s:b, s:b, s:b, s:o, s:O*, s:o}", "served",
-                                        (int)faults.is_served, "routed", (int)faults.is_routed,
-                                        "certified", (int)faults.is_certified, "problems", messages,
-                                        "canary", faults.canary, "localRequests",
-                                        count_requests(api, object->key)));
+        json_array_append_new(messages, json_string(faults.items[i].message));
+    json_object_set_new(json_object_get(item, "status"), "shoal",
+                        json_pack("{s:b, s:b, s:b, s:o, s:O*, s:o}", "served",
+                                  (int)faults.is_served, "routed", (int)faults.is_routed,
+                                  "certified", (int)faults.is_certified, "problems", messages,
+                                  "canary", faults.canary, "localRequests",
+                                  count_requests(api, object->key)));
     if (faults.is_ordering)
-        (void)json_object_set_new(field_at(item, "status.shoal"), "ordering", json_true());
+        json_object_set_new(field_at(item, "status.shoal"), "ordering", json_true());
     ingress_faults_fini(&faults);
 }
 
 void ingress_describe_ports_taken(const struct services *services, const char *key,
                                   struct buf *text)
 {
-    (void)key; /* All Ingresses share the same ports. */
+    /* All Ingresses share the same ports. */
     services_ingress_ports_taken(services, text);
 }

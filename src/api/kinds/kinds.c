@@ -26,7 +26,7 @@ static void complete_deployment(json_t *item)
         return;
     model_annotate(item, MODEL_ANNOTATION_REVISION,
                    json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(revision)));
-    (void)json_object_del(json_object_get(item, "status"), "revision");
+    json_object_del(json_object_get(item, "status"), "revision");
 }
 
 /* Sets the missing spec.replicas of a Deployment's ReplicaSet to the number of pods of that
@@ -35,13 +35,12 @@ static void complete_replicaset(json_t *item)
 {
     if (field_at(item, "spec.replicas") != NULL)
         return;
-    (void)json_object_set_new(json_object_get(item, "spec"), "replicas",
-                              json_integer(field_number(item, "status.replicas", 0)));
+    json_object_set_new(json_object_get(item, "spec"), "replicas",
+                        json_integer(field_number(item, "status.replicas", 0)));
 }
 
 static json_t *empty_status(const json_t *item)
 {
-    (void)item;
     return json_object();
 }
 
@@ -71,7 +70,6 @@ static json_t *pipelinerun_status(struct api *api, const struct store_object *ob
 /* Each node reads a policy from its own store for every request, so it is always up to date. */
 static json_t *policy_status(struct api *api, const struct store_object *object)
 {
-    (void)api;
     return json_pack("{s:I, s:{}}", "observedGeneration", (json_int_t)object->generation,
                      "typeChecking");
 }
@@ -79,7 +77,6 @@ static json_t *policy_status(struct api *api, const struct store_object *object)
 /* The status until an attacher writes one. */
 static json_t *attachment_status(struct api *api, const struct store_object *object)
 {
-    (void)api, (void)object;
     return json_pack("{s:b}", "attached", 0);
 }
 

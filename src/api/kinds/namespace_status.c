@@ -23,7 +23,7 @@ static bool count_object(struct remaining *remaining, const struct store_object 
     KUBE_FOREACH (name, KUBE_METADATA(object)->finalizers) {
         json_int_t count = json_integer_value(json_object_get(remaining->finalizers, name));
         if (count > 0 || json_object_size(remaining->finalizers) < FINALIZERS_NAMED_MAX)
-            (void)json_object_set_new(remaining->finalizers, name, json_integer(count + 1));
+            json_object_set_new(remaining->finalizers, name, json_integer(count + 1));
     }
     remaining->count++;
     return ++remaining->total_count < COUNTED_MAX;
@@ -93,7 +93,7 @@ json_t *namespace_status(struct api *api, const struct store_object *object)
                        &problems[CONDITIONS_COUNT - 1]);
     for (size_t i = 0; i < CONDITIONS_COUNT; i++) {
         bool holds = problems[i].size_bytes > 0;
-        (void)json_array_append_new(
+        json_array_append_new(
             list, json_pack("{s:s, s:s, s:O*, s:s, s:s}", "type", conditions[i].type, "status",
                             holds ? "True" : "False", "lastTransitionTime", since, "reason",
                             holds ? conditions[i].bad_reason : conditions[i].good_reason, "message",
@@ -106,7 +106,6 @@ json_t *namespace_status(struct api *api, const struct store_object *object)
 void namespace_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     json_t *finalizers = model_namespace_finalizers(json);
-    (void)api, (void)object;
     model_namespace_set_finalizers(json, finalizers);
     if (json_array_size(finalizers) == 0)
         model_namespace_set_finalizers(json, NULL);

@@ -15,7 +15,6 @@ static json_t *present_builtin(struct api *api, const char *name)
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name)
 {
     const struct store_object *object = lookup_get(api->host.core, &model_kind_namespace, "", name);
-    (void)namespace_name;
     if (object != NULL)
         return present_object(api, object, &model_kind_namespace);
     return namespace_is_builtin(name) ? present_builtin(api, name) : NULL;
@@ -25,7 +24,6 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context)
 {
-    (void)namespace_name;
     for (; cursor->part < NAMESPACES_BUILTIN_COUNT; cursor->part++)
         if (lookup_get(api->host.core, &model_kind_namespace, "",
                        namespaces_builtin[cursor->part]) == NULL &&

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -24,7 +25,7 @@ static json_t *resources(const struct wire_resources *amounts)
     char memory[MODEL_QUANTITY_TEXT_BYTES_MAX];
     char disk[MODEL_QUANTITY_TEXT_BYTES_MAX];
     char pods[16];
-    (void)snprintf(pods, sizeof(pods), "%" PRIu32, amounts->pods);
+    TEXT_FORMAT(pods, "%" PRIu32, amounts->pods);
     json_t *json = json_pack(
         "{s:s, s:s, s:s, s:s}", "cpu", model_quantity_format_milli(amounts->cpu_milli, cpu),
         "memory", model_quantity_format_whole(amounts->memory_bytes, memory), "ephemeral-storage",
@@ -36,8 +37,8 @@ static json_t *resources(const struct wire_resources *amounts)
         if (model_huge_page_bytes(json_text(name)) != 0)
             (void)model_quantity_format_whole(amount, count);
         else
-            (void)snprintf(count, sizeof(count), "%" PRIu64, amount);
-        (void)json_object_set_new(json, json_text(name), json_string(count));
+            TEXT_FORMAT(count, "%" PRIu64, amount);
+        json_object_set_new(json, json_text(name), json_string(count));
     }
     return json;
 }
@@ -47,7 +48,7 @@ static json_t *pairs(const struct wire_label *items, size_t count)
     json_t *json = json_object();
     for (size_t i = 0; i < count; i++) {
         json_auto_t *name = present_text(items[i].name);
-        (void)json_object_set_new(json, json_text(name), present_text(items[i].value));
+        json_object_set_new(json, json_text(name), present_text(items[i].value));
     }
     return json;
 }
@@ -56,10 +57,10 @@ static json_t *taints(const struct wire_member *record)
 {
     json_t *json = json_array();
     for (size_t i = 0; i < record->taints_count; i++)
-        (void)json_array_append_new(json, json_pack("{s:o, s:o, s:o}", "key",
-                                                    present_text(record->taints[i].name), "value",
-                                                    present_text(record->taints[i].value), "effect",
-                                                    present_text(record->taints[i].effect)));
+        json_array_append_new(json, json_pack("{s:o, s:o, s:o}", "key",
+                                              present_text(record->taints[i].name), "value",
+                                              present_text(record->taints[i].value), "effect",
+                                              present_text(record->taints[i].effect)));
     return json;
 }
 
@@ -121,9 +122,9 @@ static json_t *ready_condition(const struct core *core, const struct core_member
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
     if (why.message.size_bytes > 0)
-        (void)json_object_update_new(ready, json_pack("{s:s, s:o, s:o}", "status", "False",
-                                                      "reason", present_text(why.reason), "message",
-                                                      present_text(why.message)));
+        json_object_update_new(ready, json_pack("{s:s, s:o, s:o}", "status", "False", "reason",
+                                                present_text(why.reason), "message",
+                                                present_text(why.message)));
     return ready;
 }
 
@@ -148,13 +149,13 @@ static json_t *conditions(const struct core *core, const struct core_member *mem
             continue;
         }
         json_auto_t *type = present_text(problem->reason);
-        (void)json_array_append_new(list, condition(json_text(type), problem->message,
-                                                    problem->warning ? "Warning" : "Error",
-                                                    "Resolved", ready));
+        json_array_append_new(list,
+                              condition(json_text(type), problem->message,
+                                        problem->warning ? "Warning" : "Error", "Resolved", ready));
     }
-    (void)json_array_append_new(list, condition(MODEL_CONDITION_MEMORY_PRESSURE, low_memory,
-                                                "NodeHasInsufficientMemory",
-                                                "NodeHasSufficientMemory", ready));
+    json_array_append_new(list,
+                          condition(MODEL_CONDITION_MEMORY_PRESSURE, low_memory,
+                                    "NodeHasInsufficientMemory", "NodeHasSufficientMemory", ready));
     return list;
 }
 
@@ -196,29 +197,28 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
     char id[17];
     struct instant now = api_now(api);
     uint64_t for_ms = now.boot_ms - member->since_boot_ms;
-    (void)address_format_ip(record->address.ip, address_text);
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    address_format_ip(record->address.ip, address_text);
+    TEXT_FORMAT(id, "%016" PRIx64, member->node);
     json_t *labels = pairs(record->labels, record->labels_count);
     json_t *spec = json_pack("{s:o}", "taints", taints(record));
     if (record->unschedulable)
-        (void)json_object_set_new(spec, "unschedulable", json_true());
+        json_object_set_new(spec, "unschedulable", json_true());
     json_t *status =
         json_pack("{s:o, s:o, s:o, s:[{s:s, s:s}, {s:s, s:o}], s:o}", "capacity",
                   resources(&record->capacity), "allocatable", resources(&record->capacity),
                   "conditions", conditions(api->host.core, member, now), "addresses", "type",
                   "InternalIP", "address", address_text, "type", "Hostname", "address",
                   present_text(record->name), "nodeInfo", node_info(record, labels, id));
-    (void)json_object_update_new(status, node_features(record));
+    json_object_update_new(status, node_features(record));
     /* Prometheus finds a node's metrics at this port. */
-    (void)json_object_set_new(
-        status, "daemonEndpoints",
-        json_pack("{s:{s:i}}", "kubeletEndpoint", "Port", (int)record->api_port));
+    json_object_set_new(status, "daemonEndpoints",
+                        json_pack("{s:{s:i}}", "kubeletEndpoint", "Port", (int)record->api_port));
     json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
                             core_member_status_name(member->status), "self", (int)member->self,
                             "forMs", (json_int_t)for_ms);
     if (member->allocated != NULL)
-        (void)json_object_set_new(own, "allocated", resources(member->allocated));
-    (void)json_object_set_new(status, "shoal", own);
+        json_object_set_new(own, "allocated", resources(member->allocated));
+    json_object_set_new(status, "shoal", own);
     json_t *node = json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion",
                              "v1", "kind", "Node", "metadata", "name", present_text(record->name),
                              "uid", id, "resourceVersion", revision_of(api, member), "labels",
@@ -226,8 +226,8 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
                              "spec", spec, "status", status);
     /* A kubelet's Node always has annotations, so clients add to them with a JSON patch. */
     json_t *annotations = model_node_annotations(record->annotations);
-    (void)json_object_set_new(json_object_get(node, "metadata"), "annotations",
-                              annotations != NULL ? annotations : json_object());
+    json_object_set_new(json_object_get(node, "metadata"), "annotations",
+                        annotations != NULL ? annotations : json_object());
     status_overlay(api, &model_kind_node, node);
     return node;
 }
@@ -236,20 +236,18 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
                 list_item add, void *context)
 {
     const uint64_t after = strtoull(cursor->after, NULL, 10);
-    (void)namespace_name;
     CORE_MEMBERS_FOREACH (member, api->host.core) {
         if (!member->listed || member->node <= after)
             continue;
         if (!add(context, nodes_present(api, member)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%" PRIu64, member->node);
+        TEXT_FORMAT(cursor->after, "%" PRIu64, member->node);
     }
     return true;
 }
 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name)
 {
-    (void)namespace_name;
     CORE_MEMBERS_FOREACH (member, api->host.core)
         if (member->listed && bytes_equal_string(member->record->name, name))
             return nodes_present(api, member);

@@ -1,6 +1,7 @@
 /* Serves PriorityClasses: the built-in ones and those that users create. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
 #include "model/decode/priority.h"
@@ -27,7 +28,7 @@ bool priorityclasses_each(struct api *api, const char *namespace_name, struct li
     for (size_t i = first; cursor->part == 0 && i < MODEL_PRIORITY_BUILTINS_COUNT; i++) {
         if (!add(context, present_builtin(i)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", model_priority_builtins[i].name);
+        TEXT_COPY(cursor->after, model_priority_builtins[i].name);
     }
     if (cursor->part == 0)
         list_next_part(cursor);
@@ -37,7 +38,6 @@ bool priorityclasses_each(struct api *api, const char *namespace_name, struct li
 json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)
 {
     size_t builtin = model_priority_builtin_find(name);
-    (void)namespace_name;
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return present_builtin(builtin);
     const struct store_object *object =

@@ -23,7 +23,7 @@ static json_t *list_implicit(struct api *api, const char *namespace_name)
             if (model_key_set(&key, info->kind, namespace_name, implicit->name) &&
                 implicit_exists(
                     api, &(struct resource_path){info, namespace_name, implicit->name, NULL}))
-                (void)json_array_append_new(keys, json_string(model_key_format(&key, text)));
+                json_array_append_new(keys, json_string(model_key_format(&key, text)));
     }
     return keys;
 }
@@ -54,7 +54,7 @@ json_t *quota_status(struct api *api, const struct store_object *object)
     json_auto_t *used = core_quota_usage(api->host.core, implicit, quota);
     JSON_OBJECT_FOREACH (resource, amount, used) {
         char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
-        (void)json_object_set_new(
+        json_object_set_new(
             texts, resource,
             json_string(model_quota_format(resource, (uint64_t)json_integer_value(amount), text)));
     }

@@ -23,7 +23,7 @@ static void restore_data(struct api *api, json_t *object)
     buf_auto_t encoded = BUF_INIT, pem = BUF_INIT;
     if (api->host.node->authority(api->host.context, &encoded))
         base64_decode(buf_text(&encoded), &pem);
-    (void)json_object_set_new(
+    json_object_set_new(
         object, "data",
         json_pack("{s:o}", "ca.crt", present_text((struct bytes){pem.data, pem.size_bytes})));
 }
@@ -51,8 +51,8 @@ static void present_data(struct api *api, json_t *object)
     restore_data(api, object);
     const wall_ms_t wall_ms = certificates_wall_ms(api, object, own >> 16);
     if (own != 0) /* A dry run has none. */
-        (void)json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
-                                  revision_json(core_revision_raise(own, wall_ms << 16)));
+        json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
+                            revision_json(core_revision_raise(own, wall_ms << 16)));
 }
 
 const struct implicit implicit_root_ca = {
@@ -85,7 +85,6 @@ static bool is_root_ca(const json_t *object)
 
 void root_ca_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
-    (void)object;
     if (is_root_ca(json))
         present_data(api, json);
 }

@@ -39,7 +39,7 @@ json_t *scale_of(json_t *workload, struct scale_paths paths)
     for (size_t i = 0; i < sizeof(metadata_keys) / sizeof(metadata_keys[0]); i++) {
         json_t *value = json_object_get(json_object_get(workload, "metadata"), metadata_keys[i]);
         if (value != NULL)
-            (void)json_object_set(metadata, metadata_keys[i], value);
+            json_object_set(metadata, metadata_keys[i], value);
     }
     if (paths.selector != NULL)
         buf_append_text(&selector, field_text(workload, paths.selector));

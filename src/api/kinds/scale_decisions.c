@@ -27,7 +27,7 @@ void scaled_enrich(struct api *api, const struct store_object *object, json_t *j
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
     uint32_t decided = model_effective_replicas(KUBE_OF(scale_decision, decision), object->body);
-    (void)json_object_set_new(spec, "replicas", json_integer(decided));
+    json_object_set_new(spec, "replicas", json_integer(decided));
     if (decided == 0 && replicas > 0)
         autoscaled_mark_idle(json, json_sprintf("%u", replicas));
 }

@@ -13,6 +13,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "floating/floating.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
@@ -39,21 +40,21 @@ void service_enrich(struct api *api, const struct store_object *object, json_t *
     /* The Service of a dry run is not in the table. */
     bool is_known = service != NULL && memcmp(service->uid, object->uid, sizeof(service->uid)) == 0;
     if (is_known && service->cluster_ip != 0)
-        (void)json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
+        json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
     if (json_object_get(spec, "clusterIP") != NULL) {
         bool has_both = model_service_is_name_only(spec) &&
                         strcmp(field_text(spec, "ipFamilyPolicy"), "SingleStack") != 0;
-        (void)json_object_set_new(spec, "clusterIPs",
-                                  json_pack("[O]", json_object_get(spec, "clusterIP")));
-        (void)json_object_set_new(spec, "ipFamilies",
-                                  json_pack("[s, s*]", "IPv4", has_both ? "IPv6" : NULL));
+        json_object_set_new(spec, "clusterIPs",
+                            json_pack("[O]", json_object_get(spec, "clusterIP")));
+        json_object_set_new(spec, "ipFamilies",
+                            json_pack("[s, s*]", "IPv4", has_both ? "IPv6" : NULL));
     }
     json_t *ports = json_object_get(spec, "ports");
     for (size_t i = 0; is_known && i < json_array_size(ports) && i < service->spec->ports_count;
          i++)
         if (service->node_ports[i] != 0)
-            (void)json_object_set_new(json_array_get(ports, i), "nodePort",
-                                      json_integer(service->node_ports[i]));
+            json_object_set_new(json_array_get(ports, i), "nodePort",
+                                json_integer(service->node_ports[i]));
 }
 
 static bool has_endpoint(const struct service *service, const struct core_member *member)
@@ -75,8 +76,8 @@ static void add_node(const struct service *service, json_t *ingress,
     if (member->status != CORE_MEMBER_ALIVE || member->banned ||
         (service->spec->external_local && !has_endpoint(service, member)))
         return;
-    (void)address_format_ip(member->record->address.ip, text);
-    (void)json_array_append_new(ingress, json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
+    address_format_ip(member->record->address.ip, text);
+    json_array_append_new(ingress, json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
 }
 
 /* Adds a condition that reports a problem. Transition times are not tracked. The time of the last
@@ -86,8 +87,7 @@ static void add_problem(const struct store_object *object, json_t *status, const
 {
     if (why->size_bytes > 0 &&
         field_find(json_object_get(status, "conditions"), "type", type) == NULL)
-        (void)present_condition(status, type, false, reason, buf_text(why),
-                                object->version.hlc >> 16);
+        present_condition(status, type, false, reason, buf_text(why), object->version.hlc >> 16);
 }
 
 /* Adds a condition for each reason why the Service does not work as it is configured. */
@@ -177,7 +177,7 @@ static json_t *list_addresses(struct api *api, const struct service *service)
 {
     json_t *ingress = json_array();
     if (service->floating_ip != 0)
-        (void)json_array_append_new(
+        json_array_append_new(
             ingress,
             json_pack("{s:o, s:s}", "ip", present_ipv4(service->floating_ip), "ipMode", "VIP"));
     else if (service->spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER &&
@@ -198,7 +198,7 @@ json_t *service_status(struct api *api, const struct store_object *object)
         return status;
     json_auto_t *addresses = list_addresses(api, service);
     if (json_array_size(addresses) > 0)
-        (void)json_object_set(balancer, "ingress", addresses);
+        json_object_set(balancer, "ingress", addresses);
     add_conditions(api, service, object, status);
     return status;
 }
@@ -272,7 +272,7 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
             break;
     }
     if (number != 0)
-        (void)json_object_set_new(port, "nodePort", json_integer(number));
+        json_object_set_new(port, "nodePort", json_integer(number));
 }
 
 /* Keeps the stored node port if the client omitted it or sent back the port currently in use.
@@ -291,10 +291,10 @@ static void complete_port(const struct writing *writing, json_t *port, size_t in
                  given == writing->current->node_ports[stored_index];
     if (given != 0 && !shown)
         return;
-    (void)json_object_del(port, "nodePort");
+    json_object_del(port, "nodePort");
     if (on_nodes && stored != NULL &&
         !is_used_here(writing, port, (uint16_t)json_integer_value(stored)))
-        (void)json_object_set(port, "nodePort", stored);
+        json_object_set(port, "nodePort", stored);
     else if (on_nodes)
         choose_node_port(writing, port, index);
 }
@@ -308,7 +308,7 @@ static void excuse_node_port(struct api_request *request, json_t *port)
     if (dry_run == NULL || dry_run[0] == '\0' || number == 0 ||
         (number >= MODEL_NODE_PORT_MIN && number <= MODEL_NODE_PORT_MAX))
         return;
-    (void)json_object_del(port, "nodePort");
+    json_object_del(port, "nodePort");
     respond_warning(request,
                     "a nodePort is outside the range 30000-32767; only a dry run accepts it");
 }
@@ -339,7 +339,7 @@ static uint32_t choose_address(const struct writing *writing)
     for (int i = 0; i < ATTEMPTS_MAX && ip != 0; i++) {
         if (!is_node_address(writing, ip))
             return ip;
-        (void)snprintf(name, sizeof(name), "%d/%s", i, writing->name);
+        TEXT_FORMAT(name, "%d/%s", i, writing->name);
         ip = services_choose_address(writing->services, writing->namespace_name, name);
     }
     return 0;
@@ -357,15 +357,15 @@ static void complete_address(const struct writing *writing, bool external, bool 
     bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
     if (!same)
         return;
-    (void)json_object_del(writing->spec, "clusterIP");
-    (void)json_object_del(writing->spec, "clusterIPs");
+    json_object_del(writing->spec, "clusterIP");
+    json_object_del(writing->spec, "clusterIPs");
     uint32_t ip = 0;
     if (!external && stored == NULL)
         ip = choose_address(writing);
     if (!external && stored != NULL)
-        (void)json_object_set(writing->spec, "clusterIP", stored);
+        json_object_set(writing->spec, "clusterIP", stored);
     else if (ip != 0)
-        (void)json_object_set_new(writing->spec, "clusterIP", present_ipv4(ip));
+        json_object_set_new(writing->spec, "clusterIP", present_ipv4(ip));
 }
 
 /* When the Service's type changes, removes the fields of the old type that the client sent back
@@ -375,10 +375,10 @@ static void drop_leftovers(const struct writing *writing, bool external, bool on
     static const char traffic[] = "externalTrafficPolicy", name[] = "externalName";
     if (!on_nodes && json_equal(json_object_get(writing->spec, traffic),
                                 json_object_get(writing->stored, traffic)))
-        (void)json_object_del(writing->spec, traffic);
+        json_object_del(writing->spec, traffic);
     if (!external &&
         json_equal(json_object_get(writing->spec, name), json_object_get(writing->stored, name)))
-        (void)json_object_del(writing->spec, name);
+        json_object_del(writing->spec, name);
 }
 
 /* ---- Conflicts with other Services */
@@ -485,8 +485,8 @@ static bool check_ports(struct api_request *request, const struct writing *writi
                 continue;
             const struct service *other =
                 services_at_port(writing->services, protocol_of(port), (uint16_t)numbers[j]);
-            (void)snprintf(field, sizeof(field), "spec.ports[%zu].nodePort", i);
-            (void)snprintf(value, sizeof(value), "%lld", (long long)numbers[j]);
+            TEXT_FORMAT(field, "spec.ports[%zu].nodePort", i);
+            TEXT_FORMAT(value, "%lld", (long long)numbers[j]);
             if (is_another(writing, other) && j == 0)
                 return reject(request, field, value, other->namespace_name, other->name);
             if (!is_another(writing, other))

@@ -35,7 +35,7 @@ bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED
 {
     JSON_ARRAY_FOREACH (slot, json_object_get(status, "pendingSlots")) {
         if (!field_true(slot, "placed")) {
-            (void)snprintf(ret_reason, UNSCHEDULED_REASON_BYTES, "%s", field_text(slot, "reason"));
+            snprintf(ret_reason, UNSCHEDULED_REASON_BYTES, "%s", field_text(slot, "reason"));
             return true;
         }
     }
@@ -50,7 +50,7 @@ void unscheduled_warn(struct api_request *request, const char *namespace_name)
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (!model_kind_is_workload(kind))
             continue;
-        (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
+        model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
         CORE_OBJECTS_FOREACH (object, request->api->host.core, prefix) {
             /* Stop when the time budget is used up, so that warnings do not delay the list. */
             if (warnings_count == WARNINGS_MAX || !work_has_budget(request->api))

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "leases.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -29,15 +30,15 @@ static bool shorten(const char *text, char *ret_text, size_t capacity)
     }
     while (kept_bytes > 0 && ((uint8_t)text[kept_bytes] & 0xc0) == 0x80)
         kept_bytes--; /* Do not split a UTF-8 character. */
-    (void)snprintf(ret_text, capacity, "%.*s#%016" PRIx64, (int)kept_bytes, text,
-                   hash64(text, size_bytes, 0));
+    snprintf(ret_text, capacity, "%.*s#%016" PRIx64, (int)kept_bytes, text,
+             hash64(text, size_bytes, 0));
     return false;
 }
 
 void lease_register_key(const char *key, char ret_text[static LEASE_KEY_BYTES])
 {
     char whole[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(whole, sizeof(whole), PREFIX "%s", strchr(key, '/') + 1);
+    TEXT_FORMAT(whole, PREFIX "%s", strchr(key, '/') + 1);
     (void)shorten(whole, ret_text, LEASE_KEY_BYTES);
 }
 
@@ -56,10 +57,10 @@ uint32_t lease_duration_ms(const json_t *lease)
 void lease_normalize(json_t *lease)
 {
     json_t *annotations = field_at(lease, "metadata.annotations");
-    (void)json_object_del(lease, "shoal");
-    (void)json_object_del(annotations, TOKEN);
+    json_object_del(lease, "shoal");
+    json_object_del(annotations, TOKEN);
     if (json_object_size(annotations) == 0)
-        (void)json_object_del(json_object_get(lease, "metadata"), "annotations");
+        json_object_del(json_object_get(lease, "metadata"), "annotations");
 }
 
 static char *dump_if_fits(const json_t *lease)
@@ -73,12 +74,12 @@ static char *dump_if_fits(const json_t *lease)
 
 char *lease_encode(json_t *lease, const char *writes)
 {
-    (void)json_object_set_new(lease, "shoal", json_pack("{s:s}", "writes", writes));
+    json_object_set_new(lease, "shoal", json_pack("{s:s}", "writes", writes));
     char *text = dump_if_fits(lease);
     /* Kubernetes also drops the field managers of an object that is too large with them. */
     if (text == NULL && json_object_del(json_object_get(lease, "metadata"), "managedFields") == 0)
         text = dump_if_fits(lease);
-    (void)json_object_del(lease, "shoal");
+    json_object_del(lease, "shoal");
     return text;
 }
 
@@ -124,15 +125,15 @@ static json_t *derive_lease(struct bytes key, const struct wire_register_value *
 static void add_register_state(json_t *json, const struct wire_lease *lease)
 {
     json_t *metadata = json_object_get(json, "metadata");
-    (void)json_object_set_new(json, "shoal",
-                              json_pack("{s:I, s:b}", "durationMs", (json_int_t)lease->duration_ms,
-                                        "released", (int)lease->released));
+    json_object_set_new(json, "shoal",
+                        json_pack("{s:I, s:b}", "durationMs", (json_int_t)lease->duration_ms,
+                                  "released", (int)lease->released));
     if (lease->acquired_wall_ms == 0)
         return; /* The Lease has never had a holder. */
     if (json_object_get(metadata, "annotations") == NULL)
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(metadata, "annotations"), TOKEN,
-                              revision_json(lease->token));
+        json_object_set_new(metadata, "annotations", json_object());
+    json_object_set_new(json_object_get(metadata, "annotations"), TOKEN,
+                        revision_json(lease->token));
 }
 
 bool lease_view_read(struct api *api, struct bytes register_key,
@@ -149,8 +150,7 @@ bool lease_view_read(struct api *api, struct bytes register_key,
         stored.size_bytes > 0 ? model_body_parse(stored) : derive_lease(register_key, value);
     if (model_key_set(&key, MODEL_KIND_LEASE, field_text(json, "metadata.namespace"),
                       field_text(json, "metadata.name"))) {
-        (void)snprintf(ret_view->writes, sizeof(ret_view->writes), "%s",
-                       field_text(json, "shoal.writes"));
+        TEXT_COPY(ret_view->writes, field_text(json, "shoal.writes"));
         add_register_state(json, &value->lease);
         ret_view->text = backend_dump(json);
         ret_view->object = (struct text_object){

@@ -42,7 +42,7 @@ void lease_writes_add(const char *base, uint64_t node, uint32_t id,
                       char ret_writes[static LEASE_WRITES_BYTES])
 {
     size_t count = count_of(base), used = LEASE_WRITE_CHARS;
-    (void)snprintf(ret_writes, LEASE_WRITES_BYTES, "%04x%08" PRIx32, (unsigned)(node & 0xffff), id);
+    snprintf(ret_writes, LEASE_WRITES_BYTES, "%04x%08" PRIx32, (unsigned)(node & 0xffff), id);
     size_t dropped = count == LEASE_WRITES_MAX ? choose_dropped(base, ret_writes) : count;
     for (size_t i = 0; i < count; i++) {
         if (i == dropped)

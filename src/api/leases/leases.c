@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "request/pending.h"
@@ -131,7 +132,7 @@ static struct lease_op *op_new(struct api *api, const char *key, backend_done do
 {
     struct lease_op *op = MEM_NEW(struct lease_op);
     *op = (struct lease_op){.api = api, .done = done, .user = user};
-    (void)snprintf(op->key, sizeof(op->key), "%s", key);
+    TEXT_COPY(op->key, key);
     lease_register_key(key, op->register_key);
     return op;
 }
@@ -166,7 +167,7 @@ static void on_written(struct lease_op *op, const struct outcome *outcome)
     struct lease_view view = {.text = NULL};
     bool replaced = outcome->code == ERROR_CONFLICT && sequence_of(outcome) != op->sequence;
     if (outcome->code == ERROR_TIMEOUT)
-        (void)error_set(&op->unknown, outcome->code, "%s", outcome->message);
+        error_set(&op->unknown, outcome->code, "%s", outcome->message);
     if (outcome->code == ERROR_NONE && (op->write.deletes || !view_of(op, outcome, &view)))
         finish_with_own(op, status_revision_of(op->write.object));
     else if (outcome->code == ERROR_NONE)
@@ -247,7 +248,7 @@ static json_t *names_of(struct api *api, const uint64_t *nodes, size_t count)
     json_t *names = json_array();
     char text[256];
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(names, json_string(nodes_name(api, nodes[i], text)));
+        json_array_append_new(names, json_string(nodes_name(api, nodes[i], text)));
     return names;
 }
 
@@ -280,10 +281,9 @@ static void list(struct api *api, const char *namespace_name, uint64_t within_ms
                  backend_listed listed, void *user)
 {
     struct lease_op *op = MEM_NEW(struct lease_op);
-    (void)within_ms;
     *op = (struct lease_op){.api = api, .listed = listed, .user = user};
-    (void)snprintf(op->register_key, sizeof(op->register_key), "leases/%s%s", namespace_name,
-                   namespace_name[0] != '\0' ? "/" : "");
+    TEXT_FORMAT(op->register_key, "leases/%s%s", namespace_name,
+                namespace_name[0] != '\0' ? "/" : "");
     submit(op, &(struct core_register_request){.verb = CORE_REGISTER_LIST}, on_listed);
 }
 
@@ -291,8 +291,7 @@ static void list(struct api *api, const char *namespace_name, uint64_t within_ms
 
 static void present(json_t *lease, uint64_t age_ms)
 {
-    (void)json_object_set_new(json_object_get(lease, "shoal"), "ageMs",
-                              json_integer((json_int_t)age_ms));
+    json_object_set_new(json_object_get(lease, "shoal"), "ageMs", json_integer((json_int_t)age_ms));
 }
 
 const struct backend leases_backend = {.get = get,

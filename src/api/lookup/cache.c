@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "events/events.h"
 #include "leases/leases.h"
 #include "model/validation/canonical.h"
@@ -29,8 +30,8 @@ uint64_t backend_stamp(struct api *api, json_t *object, uint64_t above)
     api->caches->last_version = version;
     if (version <= above)
         version = above + 1;
-    (void)json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
-                              revision_json(version));
+    json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
+                        revision_json(version));
     return version;
 }
 
@@ -78,14 +79,14 @@ bool backend_each(struct api *api, const struct model_kind_info *kind, const cha
 {
     struct cache *cache = cache_of(api, kind);
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
+    model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
     const char *after = strcmp(cursor->after, prefix) > 0 ? cursor->after : prefix;
     for (struct text_entry *entry = text_table_after(&cache->objects, after);
          entry != NULL && string_has_prefix(entry->object.key, prefix);
          entry = text_table_next(entry)) {
         if (!add(context, present_entry(cache, entry)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", entry->object.key);
+        TEXT_COPY(cursor->after, entry->object.key);
     }
     return true;
 }
@@ -94,7 +95,7 @@ json_t *backend_stored(struct api *api, const char *key)
 {
     const struct text_entry *entry = cache_entry(cache_of(api, model_key_kind(key)), key);
     json_t *json = entry != NULL ? text_object_parse(&entry->object) : NULL;
-    (void)json_object_del(json, "shoal");
+    json_object_del(json, "shoal");
     return json;
 }
 

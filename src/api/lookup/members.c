@@ -28,9 +28,9 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 {
     struct core_member member;
     if (core_member(api->host.core, node, &member))
-        (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
-                       (const char *)member.record->name.data);
+        snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
+                 (const char *)member.record->name.data);
     else
-        (void)snprintf(text, 256, "%016" PRIx64, node);
+        snprintf(text, 256, "%016" PRIx64, node);
     return text;
 }

@@ -5,6 +5,7 @@
 #include "api/vault.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lookup.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
@@ -97,7 +98,7 @@ bool quarantine_shows_raw(struct api *api, const struct store_object *object)
 void quarantine_mark(struct api *api, const struct store_object *object, json_t *json)
 {
     if (core_version_is_quarantined(api->host.core, &object->version))
-        (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
+        json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
 }
 
 bool quarantine_is_marked(const json_t *json)
@@ -170,8 +171,7 @@ static void note_default(struct class_search *search, const struct store_object 
     const struct model_priority priority = model_priority_of(KUBE_OF(priority_class, object));
     if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
         search->priority = priority;
-        (void)snprintf(search->default_name, sizeof(search->default_name), "%s",
-                       strrchr(object->key, '/') + 1);
+        TEXT_COPY(search->default_name, strrchr(object->key, '/') + 1);
     }
 }
 

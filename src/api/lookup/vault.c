@@ -123,7 +123,7 @@ static void convert_one(const struct location *location, json_t *map, convert_va
     if (text == NULL || (text[0] == SEALED_MARK) == (convert == seal_value))
         return;
     if (convert(location, text, &out, &own) == 0)
-        (void)json_object_set_new(map, location->name, json_string(buf_text(&out)));
+        json_object_set_new(map, location->name, json_string(buf_text(&out)));
     else if (error->code == ERROR_NONE)
         *error = own;
     wipe(&out);

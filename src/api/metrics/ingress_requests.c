@@ -15,10 +15,9 @@ static void add_route(void *user, const struct api_requests *requests)
         count += requests->by_code[i];
     json_t *buckets = json_array();
     for (size_t i = 0; i < API_DURATIONS_COUNT; i++)
-        (void)json_array_append_new(buckets,
-                                    json_pack("[I, I]", (json_int_t)requests->durations_ms[i],
-                                              (json_int_t)requests->by_duration[i]));
-    (void)json_array_append_new(
+        json_array_append_new(buckets, json_pack("[I, I]", (json_int_t)requests->durations_ms[i],
+                                                 (json_int_t)requests->by_duration[i]));
+    json_array_append_new(
         user, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "ingress",
                         requests->ingress, "host", requests->host, "path", requests->path,
                         "service", requests->service, "count", (json_int_t)count, "failed",
@@ -47,7 +46,7 @@ static void keep_routes_of(const char *namespace_name, json_t *routes)
     buf_printf(&prefix, "%s/", namespace_name);
     for (size_t i = json_array_size(routes); i-- > 0;)
         if (!string_has_prefix(field_text(json_array_get(routes, i), "ingress"), buf_text(&prefix)))
-            (void)json_array_remove(routes, i);
+            json_array_remove(routes, i);
 }
 
 static void finish(void *state, struct api_request *request)

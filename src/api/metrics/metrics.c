@@ -7,6 +7,7 @@
 #include "api/host/images.h"
 #include "api/host/logs.h"
 #include "api/host/metrics.h"
+#include "base/text.h"
 #include "core_stats.h"
 #include "metrics.h"
 #include "volumes/replicas.h"
@@ -65,7 +66,7 @@ static void put_stats(struct buf *out, const struct core_stats *stats)
 static void put_counter(void *user, const struct api_counter *counter)
 {
     char name[96];
-    (void)snprintf(name, sizeof(name), "net_%s", counter->name);
+    TEXT_FORMAT(name, "net_%s", counter->name);
     single(user, name, counter->gauge, counter->help, counter->value);
 }
 

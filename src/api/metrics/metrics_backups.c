@@ -41,7 +41,6 @@ static void put_check_age(const struct model_backup_record *record, wall_ms_t no
 static void put_damaged(const struct model_backup_record *record, wall_ms_t now_wall_ms,
                         struct buf *out)
 {
-    (void)now_wall_ms;
     buf_append_text(out, record->damage[0] != '\0' ? "1" : "0");
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "metrics.h"
@@ -55,7 +56,7 @@ static void add_objects(struct scrape *scrape)
                           model_key_prefix(scrape->kind, NULL, prefix), .after = scrape->after) {
         if (!may_continue(scrape))
             break;
-        (void)snprintf(scrape->after, sizeof(scrape->after), "%s", object->key);
+        TEXT_COPY(scrape->after, object->key);
         if (!is_reporter(scrape, 0, object->key))
             continue;
         state_samples_add(scrape->samples, scrape->kind,
@@ -74,8 +75,8 @@ static void add_assigned_pods(struct scrape *scrape)
         if (!may_continue(scrape))
             break;
         scrape->assignment = pods_cursor_at(&assignment);
-        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment.workload_key.size_bytes,
-                       (const char *)assignment.workload_key.data);
+        TEXT_FORMAT(key, "%.*s", (int)assignment.workload_key.size_bytes,
+                    (const char *)assignment.workload_key.data);
         if (is_reporter(scrape, assignment.node, key))
             state_samples_add(scrape->samples, scrape->kind,
                               pods_present(scrape->api, &assignment));
@@ -96,7 +97,7 @@ static void add_nodes(struct scrape *scrape)
             continue;
         /* After a reinstallation, the name belongs to the new node. */
         json_auto_t *node = nodes_find(scrape->api, "", name);
-        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        TEXT_FORMAT(id, "%016" PRIx64, member->node);
         if (strcmp(field_text(node, "metadata.uid"), id) == 0)
             state_samples_add(scrape->samples, scrape->kind, json_incref(node));
     }

@@ -381,7 +381,7 @@ void state_samples_free(struct state_samples *samples)
 
 static const char *name_of(const struct group *group, size_t index, char text[static NAME_BYTES])
 {
-    (void)snprintf(text, NAME_BYTES, "kube_%s_%s", group->infix, group->families[index].suffix);
+    snprintf(text, NAME_BYTES, "kube_%s_%s", group->infix, group->families[index].suffix);
     return text;
 }
 

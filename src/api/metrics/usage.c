@@ -9,6 +9,7 @@
 #include "api/host/metrics.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
@@ -21,16 +22,16 @@
 static json_t *amounts(const struct usage *usage)
 {
     char cpu[32], memory[32];
-    (void)snprintf(cpu, sizeof(cpu), "%" PRIu64 "n", usage->cpu_nano);
-    (void)snprintf(memory, sizeof(memory), "%" PRIu64 "Ki", usage->memory_bytes >> 10);
+    TEXT_FORMAT(cpu, "%" PRIu64 "n", usage->cpu_nano);
+    TEXT_FORMAT(memory, "%" PRIu64 "Ki", usage->memory_bytes >> 10);
     return json_pack("{s:s, s:s}", "cpu", cpu, "memory", memory);
 }
 
 static json_t *peak(const struct usage *usage)
 {
     char cpu[32], memory[32];
-    (void)snprintf(cpu, sizeof(cpu), "%" PRIu64 "m", usage->cpu_milli_peak);
-    (void)snprintf(memory, sizeof(memory), "%" PRIu64 "Ki", usage->memory_bytes_peak >> 10);
+    TEXT_FORMAT(cpu, "%" PRIu64 "m", usage->cpu_milli_peak);
+    TEXT_FORMAT(memory, "%" PRIu64 "Ki", usage->memory_bytes_peak >> 10);
     return json_pack("{s:s, s:s}", "cpu", cpu, "memory", memory);
 }
 
@@ -38,10 +39,10 @@ static json_t *peak(const struct usage *usage)
 static void add_window(json_t *item, const struct usage *usage)
 {
     char window[32];
-    (void)snprintf(window, sizeof(window), "%" PRIu64 ".%03" PRIu64 "s", usage->window_ms / 1000,
-                   usage->window_ms % 1000);
-    (void)json_object_set_new(item, "timestamp", present_time(usage->read_wall_ms));
-    (void)json_object_set_new(item, "window", json_string(window));
+    TEXT_FORMAT(window, "%" PRIu64 ".%03" PRIu64 "s", usage->window_ms / 1000,
+                usage->window_ms % 1000);
+    json_object_set_new(item, "timestamp", present_time(usage->read_wall_ms));
+    json_object_set_new(item, "window", json_string(window));
 }
 
 /* Returns the GPUs of a container or of the node, or NULL if there are none. */
@@ -75,11 +76,11 @@ static void add_hour(const struct own *own, const char *pod, json_t *item)
                                         (uint32_t)since_s, points);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(
+        json_array_append_new(
             list, json_pack("[I, I, I, I, I]", (json_int_t)points[i].at_s,
                             (json_int_t)points[i].cpu_milli, (json_int_t)points[i].memory_kib,
                             (json_int_t)points[i].received, (json_int_t)points[i].sent));
-    (void)json_object_set_new(item, "hour", list);
+    json_object_set_new(item, "hour", list);
 }
 
 static void add_pod(void *user, const struct pod_usage *usage)
@@ -93,17 +94,17 @@ static void add_pod(void *user, const struct pod_usage *usage)
                   (json_int_t)usage->received_bytes, "sentBytes", (json_int_t)usage->sent_bytes);
     for (size_t i = 0; i < usage->containers_count; i++) {
         const struct usage *container = &usage->containers[i];
-        (void)json_array_append_new(
-            containers, json_pack("{s:s, s:o, s:o, s:o*}", "name", container->name, "usage",
-                                  amounts(container), "peak", peak(container), "gpus",
-                                  gpus_of(own->host, usage->id, container->name)));
+        json_array_append_new(containers,
+                              json_pack("{s:s, s:o, s:o, s:o*}", "name", container->name, "usage",
+                                        amounts(container), "peak", peak(container), "gpus",
+                                        gpus_of(own->host, usage->id, container->name)));
     }
     add_window(item, &usage->containers[0]);
-    (void)json_object_set_new(item, "containers", containers);
+    json_object_set_new(item, "containers", containers);
     if (history->seconds > 0 && history->pod != NULL && strcmp(history->pod, usage->name) == 0 &&
         strcmp(history->namespace_name, usage->namespace_name) == 0)
         add_hour(own, history->pod, item);
-    (void)json_array_append_new(own->pods, item);
+    json_array_append_new(own->pods, item);
 }
 
 /* Returns {"node": NodeMetrics, "pods": [PodMetrics]} as a new reference. */
@@ -122,7 +123,7 @@ static json_t *usage_local(const struct api *api, const struct history *history)
         if (history->seconds > 0 && history->node != NULL &&
             strcmp(history->node, host->node_name) == 0)
             add_hour(&own, NULL, node);
-        (void)json_object_set_new(json, "node", node);
+        json_object_set_new(json, "node", node);
     }
     return json;
 }
@@ -168,7 +169,7 @@ static void take_item(struct wanted *wanted, json_t *item)
     const char *namespace_name = field_text(item, "metadata.namespace");
     if (json_is_object(item) && (wanted->name[0] == '\0' || strcmp(wanted->name, name) == 0) &&
         (wanted->namespace_name[0] == '\0' || strcmp(wanted->namespace_name, namespace_name) == 0))
-        (void)json_array_append(wanted->items, item);
+        json_array_append(wanted->items, item);
 }
 
 static void take(void *state, const json_t *response)
@@ -193,16 +194,16 @@ static bool is_selected(struct api *api, const struct wanted *wanted, json_t *it
     bool selected = object != NULL && model_query_matches(&wanted->query, object);
     json_t *labels = field_at(object, "metadata.labels");
     if (selected && labels != NULL)
-        (void)json_object_set(json_object_get(item, "metadata"), "labels", labels);
+        json_object_set(json_object_get(item, "metadata"), "labels", labels);
     return selected;
 }
 
 static void set_kind(const struct wanted *wanted, json_t *json, const char *suffix)
 {
     char name[32];
-    (void)snprintf(name, sizeof(name), "%sMetrics%s", wanted->kind->name, suffix);
-    (void)json_object_set_new(json, "kind", json_string(name));
-    (void)json_object_set_new(json, "apiVersion", json_string(API_VERSION));
+    TEXT_FORMAT(name, "%sMetrics%s", wanted->kind->name, suffix);
+    json_object_set_new(json, "kind", json_string(name));
+    json_object_set_new(json, "apiVersion", json_string(API_VERSION));
 }
 
 static void finish(void *state, struct api_request *request)
@@ -211,7 +212,7 @@ static void finish(void *state, struct api_request *request)
     json_t *items = json_array();
     JSON_ARRAY_FOREACH (item, wanted->items) {
         if (is_selected(request->api, wanted, item))
-            (void)json_array_append(items, item);
+            json_array_append(items, item);
     }
     if (wanted->name[0] == '\0') {
         json_t *list =

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "peers/peer_request.h"
 
@@ -31,7 +32,7 @@ void node_forward_stamp(struct api_request *request)
     if (!request->client.from_peer ||
         !core_member(request->api->host.core, relay_self(request->api), &self))
         return;
-    (void)snprintf(text, sizeof(text), "%" PRIu32, self.record->incarnation);
+    TEXT_FORMAT(text, "%" PRIu32, self.record->incarnation);
     respond_header(request, HEADER, text);
 }
 
@@ -69,7 +70,6 @@ static void on_data(void *context, struct bytes data)
 
 static void on_writable(void *context)
 {
-    (void)context;
 }
 
 static void on_closed(void *context, const struct error *error)

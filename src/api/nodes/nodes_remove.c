@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
@@ -37,7 +38,7 @@ static bool is_running(const struct core_member *member)
 static void consider_target(struct removal_target *target, const struct core_member *member)
 {
     char id[17];
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    TEXT_FORMAT(id, "%016" PRIx64, member->node);
     if (member->banned || (member->status == CORE_MEMBER_LEFT && !member->listed) ||
         (!bytes_equal_string(member->record->name, target->text) && strcmp(id, target->text) != 0))
         return;
@@ -63,7 +64,7 @@ static json_t *find_removal_target(struct api *api, struct removal_target *targe
         char id[17];
         const uint64_t node =
             model_volume_pinned_node(KUBE_OF(persistent_volume, pv), target->former_name);
-        (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
+        TEXT_FORMAT(id, "%016" PRIx64, node);
         if (node == 0 || strcmp(id, target->text) != 0)
             continue;
         target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
@@ -93,7 +94,7 @@ static bool read_removal_options(struct api_request *request, const json_t *node
                             "precondition failed: the node's %s is not \"%.40s\"", fields[i],
                             wanted);
     }
-    (void)json_object_del(json, "preconditions");
+    json_object_del(json, "preconditions");
     is_valid = is_valid && delete_options_read(request, &model_kind_node, json, &options) &&
                write_parse_options(request, core_request);
     core_request->dry_run = is_valid && (core_request->dry_run || options.dry_run);
@@ -108,9 +109,9 @@ static void submit_removal(struct api_request *request, json_t *node, uint64_t i
     json_t *status = delete_status_of(&model_kind_node, json_incref(node));
     json_t *causes = json_array();
     JSON_ARRAY_FOREACH (item, stranded)
-        (void)json_array_append_new(
-            causes, json_pack("{s:s, s:O}", "reason", "StrandedVolume", "message", item));
-    (void)json_object_set_new(json_object_get(status, "details"), "causes", causes);
+        json_array_append_new(causes,
+                              json_pack("{s:s, s:O}", "reason", "StrandedVolume", "message", item));
+    json_object_set_new(json_object_get(status, "details"), "causes", causes);
     if (core_request->dry_run) {
         respond_json(request, 200, status);
         return;

@@ -31,38 +31,38 @@ static void reduce_to_v2(json_t *schema)
     const bool is_open = is_nullable || field_true(schema, PRESERVES);
     json_t *required = json_object_get(schema, "required");
     for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++)
-        (void)json_object_del(schema, unsupported[i]);
+        json_object_del(schema, unsupported[i]);
     if (is_open) {
-        (void)json_object_del(schema, "items");
-        (void)json_object_del(schema, "properties");
+        json_object_del(schema, "items");
+        json_object_del(schema, "properties");
     }
     if (is_nullable || (is_open && (strcmp(field_text(schema, "type"), "array") == 0 ||
                                     strcmp(field_text(schema, "type"), "object") == 0)))
-        (void)json_object_del(schema, "type");
+        json_object_del(schema, "type");
     json_auto_t *kept = json_array();
     JSON_ARRAY_FOREACH (name, required) {
         if (!field_true(json_object_get(json_object_get(schema, "properties"), json_text(name)),
                         "nullable"))
-            (void)json_array_append(kept, name);
+            json_array_append(kept, name);
     }
     if (json_array_size(kept) > 0 && !field_true(schema, "additionalProperties.nullable"))
-        (void)json_object_set(schema, "required", kept);
+        json_object_set(schema, "required", kept);
     else
-        (void)json_object_del(schema, "required");
+        json_object_del(schema, "required");
 }
 
 static void add_common_fields(json_t *schema, json_t *common)
 {
     if (json_object_get(schema, "properties") == NULL)
-        (void)json_object_set_new(schema, "properties", json_object());
-    (void)json_object_update(json_object_get(schema, "properties"), common);
+        json_object_set_new(schema, "properties", json_object());
+    json_object_update(json_object_get(schema, "properties"), common);
 }
 
 static void require(json_t *schema, const char *name)
 {
     json_t *required = json_ensure(schema, "required", json_array);
     if (json_list_index(required, name) == json_array_size(required))
-        (void)json_array_append_new(required, json_string(name));
+        json_array_append_new(required, json_string(name));
 }
 
 /* `common` has the schemas of apiVersion, kind and metadata. */
@@ -70,14 +70,14 @@ static void publish(json_t *schema, json_t *common, bool is_v2)
 {
     if (!json_is_object(schema))
         return;
-    (void)json_object_del(schema, "example");
-    (void)json_object_del(schema, "externalDocs");
+    json_object_del(schema, "example");
+    json_object_del(schema, "externalDocs");
     if (is_v2)
         reduce_to_v2(schema);
     else if (field_true(schema, "x-kubernetes-int-or-string") &&
              json_object_get(schema, "anyOf") == NULL)
-        (void)json_object_set_new(schema, "anyOf",
-                                  json_pack("[{s:s}, {s:s}]", "type", "integer", "type", "string"));
+        json_object_set_new(schema, "anyOf",
+                            json_pack("[{s:s}, {s:s}]", "type", "integer", "type", "string"));
     publish(json_object_get(schema, "items"), common, is_v2);
     publish(json_object_get(schema, "additionalProperties"), common, is_v2);
     JSON_OBJECT_FOREACH (name, property, json_object_get(schema, "properties"))
@@ -105,14 +105,13 @@ json_t *openapi_custom_schema(struct api *api, struct openapi_types *types,
         publish(schema, json_object_get(common, "properties"), types->is_v2);
         add_common_fields(schema, json_object_get(common, "properties"));
     }
-    (void)json_object_set_new(schema, OPENAPI_GVK, json_pack("[o]", openapi_identity(kind)));
+    json_object_set_new(schema, OPENAPI_GVK, json_pack("[o]", openapi_identity(kind)));
     json_auto_t *paths = json_array();
     JSON_ARRAY_FOREACH (item, selectable) {
         const char *path = field_text(item, "jsonPath");
-        (void)json_array_append_new(paths,
-                                    json_pack("{s:s}", "fieldPath", path + (path[0] == '.')));
+        json_array_append_new(paths, json_pack("{s:s}", "fieldPath", path + (path[0] == '.')));
     }
     if (json_array_size(paths) > 0)
-        (void)json_object_set(schema, "x-kubernetes-selectable-fields", paths);
+        json_object_set(schema, "x-kubernetes-selectable-fields", paths);
     return schema;
 }

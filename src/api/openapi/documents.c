@@ -49,20 +49,19 @@ static json_t *patch_operation(const struct model_kind_info *kind, bool is_v2)
         "application/merge-patch+json", "application/strategic-merge-patch+json"};
     json_t *json = operation(kind), *parameters = json_array();
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        (void)json_array_append_new(
+        json_array_append_new(
             parameters,
             is_v2 ? json_pack("{s:s, s:s, s:s}", "in", "query", "name", names[i], "type", "string")
                   : json_pack("{s:s, s:s, s:{s:s}}", "in", "query", "name", names[i], "schema",
                               "type", "string"));
-    (void)json_object_set_new(json, "parameters", parameters);
+    json_object_set_new(json, "parameters", parameters);
     if (is_v2)
         return json;
     json_t *content = json_object();
     /* A custom resource does not support the last type. */
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) - kind->is_custom; i++)
-        (void)json_object_set_new(content, types[i],
-                                  json_pack("{s:{s:s}}", "schema", "type", "object"));
-    (void)json_object_set_new(json, "requestBody", json_pack("{s:o}", "content", content));
+        json_object_set_new(content, types[i], json_pack("{s:{s:s}}", "schema", "type", "object"));
+    json_object_set_new(json, "requestBody", json_pack("{s:o}", "content", content));
     return json;
 }
 
@@ -71,16 +70,15 @@ static json_t *paths_of(const struct model_kind_info *kind, bool is_v2)
     json_t *paths = json_object(), *path = json_pack("{s:o}", "get", operation(kind));
     buf_auto_t text = BUF_INIT;
     if (kind->writable || api_kind(kind)->has_own_writes)
-        (void)json_object_set_new(path, "patch", patch_operation(kind, is_v2));
+        json_object_set_new(path, "patch", patch_operation(kind, is_v2));
     buf_printf(&text, "/%s/%s%s/%s/{name}", kind->group[0] != '\0' ? "apis" : "api",
                kind->api_version, kind->namespaced ? "/namespaces/{namespace}" : "", kind->plural);
-    (void)json_object_set_new(paths, buf_text(&text), path);
+    json_object_set_new(paths, buf_text(&text), path);
     buf_append_text(&text, "/status");
     if (status_is_writable(kind))
-        (void)json_object_set_new(paths, buf_text(&text),
-                                  json_pack("{s:o, s:o, s:o}", "get", operation(kind), "put",
-                                            operation(kind), "patch",
-                                            patch_operation(kind, is_v2)));
+        json_object_set_new(paths, buf_text(&text),
+                            json_pack("{s:o, s:o, s:o}", "get", operation(kind), "put",
+                                      operation(kind), "patch", patch_operation(kind, is_v2)));
     return paths;
 }
 
@@ -133,8 +131,8 @@ static void put_definitions(struct document *document, const struct model_kind_i
     buf_auto_t name = BUF_INIT;
     if (kind->is_custom) {
         openapi_custom_name(kind, &name);
-        (void)json_object_set_new(members, buf_text(&name),
-                                  openapi_custom_schema(document->request->api, types, kind));
+        json_object_set_new(members, buf_text(&name),
+                            openapi_custom_schema(document->request->api, types, kind));
     } else if (type != NULL) {
         openapi_type_name(types, type, &name);
     }
@@ -143,7 +141,7 @@ static void put_definitions(struct document *document, const struct model_kind_i
         json_auto_t *list_name =
             json_sprintf("%.*s%s", (int)(name.size_bytes - strlen(kind->name)), buf_text(&name),
                          field_text(json_array_get(json_object_get(list, OPENAPI_GVK), 0), "kind"));
-        (void)json_object_set_new(members, json_text(list_name), list);
+        json_object_set_new(members, json_text(list_name), list);
     }
     put_members(document, "definitions", members);
 }
@@ -261,10 +259,10 @@ static json_t *kinds_of(struct api *api, const char *group, const char *version)
     for (size_t i = 0; (kind = kind_version(api, i, &storage)) != NULL; i++)
         if (group == NULL ||
             (strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0))
-            (void)json_array_append_new(
-                kinds, kind->is_custom ? json_pack("{s:s, s:s}", "name", definition_of(kind)->name,
-                                                   "version", kind->version)
-                                       : json_integer((json_int_t)i));
+            json_array_append_new(kinds, kind->is_custom ? json_pack("{s:s, s:s}", "name",
+                                                                     definition_of(kind)->name,
+                                                                     "version", kind->version)
+                                                         : json_integer((json_int_t)i));
     return kinds;
 }
 
@@ -298,8 +296,8 @@ static void add_document(json_t *paths, const char *group, const char *version)
 {
     buf_auto_t url = BUF_INIT;
     buf_printf(&url, "/openapi/v3/%s%s/%s", group[0] != '\0' ? "apis/" : "api", group, version);
-    (void)json_object_set_new(paths, buf_text(&url) + strlen("/openapi/v3/"),
-                              json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
+    json_object_set_new(paths, buf_text(&url) + strlen("/openapi/v3/"),
+                        json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
 }
 
 void openapi_v3_list(struct api_request *request)

@@ -35,9 +35,9 @@ json_t *openapi_scalar_schemas(bool is_v2)
         json_t *json = json_pack("{s:s*, s:s*}", "type", other_type == NULL ? type : NULL, "format",
                                  scalars[i].format);
         if (other_type != NULL)
-            (void)json_object_set_new(
-                json, "oneOf", json_pack("[{s:s}, {s:s}]", "type", type, "type", other_type));
-        (void)json_object_set_new(all, scalars[i].name, json);
+            json_object_set_new(json, "oneOf",
+                                json_pack("[{s:s}, {s:s}]", "type", type, "type", other_type));
+        json_object_set_new(all, scalars[i].name, json);
     }
     return all;
 }
@@ -62,7 +62,7 @@ static json_t *object_value(struct openapi_types *types, const struct protobuf_m
     if (!types->is_v2 && object != NULL) { /* Name the variant that has the limits of this field. */
         buf_clear(&name);
         openapi_type_name(types, type, &name);
-        (void)json_object_set_new(json, "x-shoal-schema", json_string(buf_text(&name)));
+        json_object_set_new(json, "x-shoal-schema", json_string(buf_text(&name)));
     }
     return json;
 }
@@ -126,7 +126,7 @@ static json_t *value_of(struct openapi_types *types, const struct protobuf_field
 static void put_format(json_t *json, const char *key, enum model_format format)
 {
     if (format != MODEL_FORMAT_ANY)
-        (void)json_object_set_new(json, key, json_string(model_format_name(format)));
+        json_object_set_new(json, key, json_string(model_format_name(format)));
 }
 
 /* Adds the limits of one value. tests/cluster/boundary builds its objects from them. */
@@ -134,21 +134,19 @@ static void put_value_limits(json_t *json, const struct model_schema_field *fiel
 {
     bool has_range = field->min != 0 || field->max != 0;
     if (field->type == MODEL_TYPE_INT) {
-        (void)json_object_set_new(json, "minimum",
-                                  json_integer(has_range ? field->min : INT32_MIN));
-        (void)json_object_set_new(json, "maximum",
-                                  json_integer(has_range ? field->max : INT32_MAX));
+        json_object_set_new(json, "minimum", json_integer(has_range ? field->min : INT32_MIN));
+        json_object_set_new(json, "maximum", json_integer(has_range ? field->max : INT32_MAX));
     } else if (field->type != MODEL_TYPE_BOOL) {
-        (void)json_object_set_new(json, "maxLength", json_integer(model_schema_bytes_max(field)));
+        json_object_set_new(json, "maxLength", json_integer(model_schema_bytes_max(field)));
     }
     put_format(json, "x-shoal-format", field->format);
     if (field->type == MODEL_TYPE_QUANTITY)
-        (void)json_object_set_new(json, "x-shoal-format", json_string("quantity"));
+        json_object_set_new(json, "x-shoal-format", json_string("quantity"));
     for (size_t i = 0; field->values != NULL && field->values[i] != NULL; i++)
         json_append_to(json, "enum", json_string(field->values[i]));
     /* Clients need the default of a list's key, such as a port's protocol, to identify an item. */
     if (field->values != NULL && field->default_value != NULL)
-        (void)json_object_set_new(json, "default", json_string(field->default_value));
+        json_object_set_new(json, "default", json_string(field->default_value));
 }
 
 static void put_limits(json_t *json, json_t *value, const struct model_schema_field *field)
@@ -156,14 +154,13 @@ static void put_limits(json_t *json, json_t *value, const struct model_schema_fi
     if (field->type != MODEL_TYPE_ANY && field->type != MODEL_TYPE_OBJECT)
         put_value_limits(value, field);
     if (field->shape != MODEL_SHAPE_SINGLE)
-        (void)json_object_set_new(json,
-                                  field->shape == MODEL_SHAPE_LIST ? "maxItems" : "maxProperties",
-                                  json_integer(model_schema_items_max(field)));
+        json_object_set_new(json, field->shape == MODEL_SHAPE_LIST ? "maxItems" : "maxProperties",
+                            json_integer(model_schema_items_max(field)));
     put_format(json, "x-shoal-key-format", field->key_format);
     if (field->required)
-        (void)json_object_set_new(json, "x-shoal-required", json_true());
+        json_object_set_new(json, "x-shoal-required", json_true());
     if (field->support == MODEL_REJECTED || field->support == MODEL_SERVER)
-        (void)json_object_set_new(json, "x-shoal-not-stored", json_true());
+        json_object_set_new(json, "x-shoal-not-stored", json_true());
 }
 
 static void put_merge_rules(json_t *json, const struct model_schema_field *field)
@@ -173,17 +170,17 @@ static void put_merge_rules(json_t *json, const struct model_schema_field *field
                            : field->retain_keys ? "merge,retainKeys"
                                                 : "merge";
     if (strategy != NULL)
-        (void)json_object_set_new(json, "x-kubernetes-patch-strategy", json_string(strategy));
+        json_object_set_new(json, "x-kubernetes-patch-strategy", json_string(strategy));
     if (key != NULL)
-        (void)json_object_set_new(json, "x-kubernetes-list-type",
-                                  json_string(key[0] != '\0' ? "map" : "set"));
+        json_object_set_new(json, "x-kubernetes-list-type",
+                            json_string(key[0] != '\0' ? "map" : "set"));
     if (key == NULL || key[0] == '\0')
         return;
     json_t *keys = json_pack("[s]", key);
     for (size_t i = 0; field->merge_also != NULL && field->merge_also[i] != NULL; i++)
-        (void)json_array_append_new(keys, json_string(field->merge_also[i]));
-    (void)json_object_set_new(json, "x-kubernetes-patch-merge-key", json_string(key));
-    (void)json_object_set_new(json, "x-kubernetes-list-map-keys", keys);
+        json_array_append_new(keys, json_string(field->merge_also[i]));
+    json_object_set_new(json, "x-kubernetes-patch-merge-key", json_string(key));
+    json_object_set_new(json, "x-kubernetes-list-map-keys", keys);
 }
 
 /* One of `wire` and `field` may be NULL. */
@@ -203,7 +200,7 @@ static json_t *field_schema(struct openapi_types *types, const struct protobuf_f
     put_merge_rules(json, field);
     model_explain_field(field, &text);
     if (text.size_bytes > 0)
-        (void)json_object_set_new(json, "description", json_string(buf_text(&text)));
+        json_object_set_new(json, "description", json_string(buf_text(&text)));
     return json;
 }
 
@@ -243,7 +240,7 @@ static const struct {
 
 static void add_own_field(json_t *properties, const char *name)
 {
-    (void)json_object_set_new(
+    json_object_set_new(
         properties, name,
         json_pack("{s:s}", "description", "Shoal's own information. Set by the cluster."));
 }
@@ -257,7 +254,7 @@ static void add_message_fields(struct openapi_types *types, const struct protobu
         if (wire->form == PROTOBUF_INLINE)
             add_message_fields(types, openapi_message_of(wire), properties);
         else if (json_object_get(properties, wire->name) == NULL)
-            (void)json_object_set_new(properties, wire->name, field_schema(types, wire, NULL));
+            json_object_set_new(properties, wire->name, field_schema(types, wire, NULL));
     }
     for (size_t i = 0; i < sizeof(own_fields) / sizeof(own_fields[0]); i++)
         if (strcmp(own_fields[i].type, message->name) == 0)
@@ -281,29 +278,28 @@ json_t *openapi_type_schema(struct openapi_types *types, const struct openapi_ty
     json_t *properties = is_kind ? type_fields() : json_object(), *required = json_array();
     for (size_t i = 0; object != NULL && i < object->fields_count; i++) {
         const struct model_schema_field *field = &object->fields[i];
-        (void)json_object_set_new(
-            properties, field->name,
-            field_schema(types, openapi_find_field(message, field->name), field));
+        json_object_set_new(properties, field->name,
+                            field_schema(types, openapi_find_field(message, field->name), field));
         /* Scalars such as kind, apiVersion and name are optional, because the URL implies them. */
         if (field->required && field->object != NULL)
-            (void)json_array_append_new(required, json_string(field->name));
+            json_array_append_new(required, json_string(field->name));
     }
     if (message != NULL)
         add_message_fields(types, message, properties);
     if (is_kind || (message != NULL && strcmp(message->name, "ObjectMeta") == 0))
         for (size_t i = 0; i < sizeof(common_fields) / sizeof(common_fields[0]); i++)
-            (void)json_object_set_new(json_object_get(properties, common_fields[i].name),
-                                      "description", json_string(common_fields[i].description));
+            json_object_set_new(json_object_get(properties, common_fields[i].name), "description",
+                                json_string(common_fields[i].description));
     /* kubectl before 1.25 checks an edited object against this schema, including what we added. */
     if (type->identity != NULL && types->is_v2)
         add_own_field(properties, "shoal");
     json_t *json = json_pack("{s:s, s:o}", "type", "object", "properties", properties);
     if (json_object_size(properties) == 0)
-        (void)json_object_del(json, "properties");
+        json_object_del(json, "properties");
     if (json_array_size(required) > 0)
-        (void)json_object_set(json, "required", required);
+        json_object_set(json, "required", required);
     if (type->identity != NULL)
-        (void)json_object_set_new(json, OPENAPI_GVK, json_pack("[O]", type->identity));
+        json_object_set_new(json, OPENAPI_GVK, json_pack("[O]", type->identity));
     json_decref(required);
     return json;
 }
@@ -312,13 +308,13 @@ json_t *openapi_list_schema(struct openapi_types *types, const struct model_kind
                             const char *item_name)
 {
     json_t *properties = type_fields(), *identity = openapi_identity(kind);
-    (void)json_object_set_new(
+    json_object_set_new(
         identity, "kind",
         kind->is_custom ? json_string(field_text(kind->custom->definition->spec, "names.listKind"))
                         : json_sprintf("%sList", kind->name));
-    (void)json_object_set_new(properties, "metadata",
-                              object_value(types, openapi_find_message("ListMeta"), NULL));
-    (void)json_object_set_new(
+    json_object_set_new(properties, "metadata",
+                        object_value(types, openapi_find_message("ListMeta"), NULL));
+    json_object_set_new(
         properties, "items",
         json_pack("{s:s, s:o}", "type", "array", "items", reference_to(types, item_name)));
     return json_pack("{s:s, s:o, s:[s], s:[o]}", "type", "object", "properties", properties,

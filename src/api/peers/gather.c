@@ -131,7 +131,7 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
 
 void gather_append(void *state, const json_t *response)
 {
-    (void)json_array_append_new(state, json_deep_copy(response));
+    json_array_append_new(state, json_deep_copy(response));
 }
 
 void gather_decref(void *state)

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 /* Percent-encodes `part`, except for ":@,/", which are common in digests, image names and keys. */
 static void append_encoded(struct buf *text, const char *part)
@@ -46,7 +47,7 @@ void peer_target_query(struct peer_target *target, const char *name, const char 
 void peer_target_number(struct peer_target *target, const char *name, uint64_t value)
 {
     char text[24];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, value);
+    TEXT_FORMAT(text, "%" PRIu64, value);
     peer_target_query(target, name, text);
 }
 

@@ -26,10 +26,10 @@ static void add_resources(const struct wire_container_status *status,
                           json_t *json)
 {
     json_auto_t *granted = resources_with(container, allocated);
-    (void)json_object_set(json, "allocatedResources", json_object_get(granted, "requests"));
-    (void)json_object_set_new(json, "resources",
-                              status->has_size ? resources_with(container, &status->size)
-                                               : json_incref(granted));
+    json_object_set(json, "allocatedResources", json_object_get(granted, "requests"));
+    json_object_set_new(json, "resources",
+                        status->has_size ? resources_with(container, &status->size)
+                                         : json_incref(granted));
 }
 
 static void add_mounts(const json_t *container, bool has_recursion, json_t *json)
@@ -41,9 +41,9 @@ static void add_mounts(const json_t *container, bool has_recursion, json_t *json
         json_t *shown = json_pack("{s:O*, s:O*}", "name", json_object_get(mount, "name"),
                                   "mountPath", json_object_get(mount, "mountPath"));
         if (field_true(mount, "readOnly"))
-            (void)json_object_update_new(shown,
-                                         json_pack("{s:b, s:s}", "readOnly", 1, "recursiveReadOnly",
-                                                   is_recursive ? "Enabled" : "Disabled"));
+            json_object_update_new(shown,
+                                   json_pack("{s:b, s:s}", "readOnly", 1, "recursiveReadOnly",
+                                             is_recursive ? "Enabled" : "Disabled"));
         json_append_to(json, "volumeMounts", shown);
     }
 }
@@ -56,7 +56,7 @@ static json_t *user_status(struct bytes user)
     const json_int_t uid = (uint32_t)strtoul(at, &at, 10), gid = (uint32_t)strtoul(at, &at, 10);
     json_t *groups = json_array();
     while (*at == ' ')
-        (void)json_array_append_new(groups, json_integer((uint32_t)strtoul(at + 1, &at, 10)));
+        json_array_append_new(groups, json_integer((uint32_t)strtoul(at + 1, &at, 10)));
     return json_pack("{s:{s:I, s:I, s:o}}", "linux", "uid", uid, "gid", gid, "supplementalGroups",
                      groups);
 }
@@ -68,5 +68,5 @@ void container_details_add(const struct wire_container_status *status,
     add_resources(status, allocated, container, json);
     add_mounts(container, node != NULL && node->has_recursive_read_only, json);
     if (status->user.size_bytes > 0)
-        (void)json_object_set_new(json, "user", user_status(status->user));
+        json_object_set_new(json, "user", user_status(status->user));
 }

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"
 #include "shoal/pod_objects.h"
@@ -46,8 +47,7 @@ const struct lost_pod *lost_pods_find(const struct api *api, const char *namespa
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (api->lost_pods == NULL)
         return NULL;
-    (void)snprintf(key, sizeof(key), "pods/%s/%.*s", namespace_name, (int)name.size_bytes,
-                   (const char *)name.data);
+    TEXT_FORMAT(key, "pods/%s/%.*s", namespace_name, (int)name.size_bytes, (const char *)name.data);
     return lost_pods_find_key(api, key);
 }
 

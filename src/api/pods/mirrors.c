@@ -55,8 +55,8 @@ json_t *pods_unstored(struct api *api, const struct model_key *key)
     json_t *json = NULL;
     if (pod_target_find(api, key, &target)) {
         json = model_stored_parse(target.body.data, target.body.size_bytes);
-        (void)json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
-                                  revision_json(target.seq));
+        json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
+                            revision_json(target.seq));
     }
     buf_fini(&target.body);
     return json;

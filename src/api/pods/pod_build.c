@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"
 #include "missing_versions.h"
@@ -89,13 +90,13 @@ static json_t *cached_template(struct pod_listing *listing,
     char hash[33];
     if (memcmp(listing->workload_uid, assignment->slot.workload_uid,
                sizeof(listing->workload_uid)) != 0)
-        (void)json_object_clear(listing->templates);
+        json_object_clear(listing->templates);
     memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
     /* The template of one generation can be lost while that of another is still stored. */
-    (void)snprintf(hash, sizeof(hash), "%016" PRIx64 "%016" PRIx64,
-                   assignment->template_hash ^ assignment->mutation, assignment->object_generation);
+    TEXT_FORMAT(hash, "%016" PRIx64 "%016" PRIx64, assignment->template_hash ^ assignment->mutation,
+                assignment->object_generation);
     if (json_object_get(listing->templates, hash) == NULL)
-        (void)json_object_set_new(
+        json_object_set_new(
             listing->templates, hash,
             json_pack("{s:[o]}", "owners", core_pod_owner(listing->api->host.core, assignment)));
     return json_object_get(listing->templates, hash);
@@ -109,7 +110,7 @@ static json_t *from_template(struct pod_listing *listing, const struct wire_assi
     const struct model_kind_info *kind = model_kind_info(key->kind);
     json_t *cached = cached_template(listing, assignment);
     if (json_object_get(cached, "version") == NULL)
-        (void)json_object_set_new(cached, "version", parse_version(listing, assignment));
+        json_object_set_new(cached, "version", parse_version(listing, assignment));
     json_t *name = present_text(assignment->pod_name);
     json_auto_t *template =
         kind->individualize == NULL ? json_incref(json_object_get(cached, "template")) : NULL;
@@ -119,7 +120,7 @@ static json_t *from_template(struct pod_listing *listing, const struct wire_assi
             &(struct model_pod_origin){assignment->slot.workload_uid, assignment->template_hash},
             &(struct model_pod_identity){.name = json_text(name),
                                          .ordinal = assignment->slot.ordinal});
-    (void)json_object_set(cached, "template", template);
+    json_object_set(cached, "template", template);
     /* Other nodes may still have the template, and show the pod with it. */
     json_t *revision = template != NULL ? revision_json(assignment->seq)
                                         : revision_of_variant(assignment->seq, assignment->seq);
@@ -129,10 +130,10 @@ static json_t *from_template(struct pod_listing *listing, const struct wire_assi
                                  "resourceVersion", revision, "generation", 1, "creationTimestamp",
                                  present_time(assignment->created_wall_ms), "ownerReferences",
                                  kind->standalone ? NULL : json_object_get(cached, "owners"));
-    (void)json_object_update(metadata, json_object_get(template, "metadata"));
+    json_object_update(metadata, json_object_get(template, "metadata"));
     /* Shallow copies; all pods share the contents. */
-    (void)json_object_set_new(metadata, "annotations",
-                              json_copy(json_object_get(metadata, "annotations")));
+    json_object_set_new(metadata, "annotations",
+                        json_copy(json_object_get(metadata, "annotations")));
     if (kind->individualize != NULL && assignment->mutation == 0)
         pod_defaults_reorder(json_object_get(template, "spec"));
     return json_pack("{s:s, s:s, s:o, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
@@ -146,13 +147,12 @@ static void add_slot(const struct wire_assignment *assignment, const struct mode
     char uid[MODEL_UID_TEXT_BYTES];
     json_t *annotations = json_ensure(metadata, "annotations", json_object);
     if (kind->revisions != NULL && model_kind_is_workload(kind->revisions))
-        (void)json_object_set_new(
-            annotations, MODEL_ANNOTATION_WORKLOAD,
-            json_string(model_uid_format(assignment->slot.workload_uid, uid)));
-    (void)json_object_set_new(annotations, "shoal.dev/slot",
-                              json_sprintf("%" PRIu32, assignment->slot.ordinal));
+        json_object_set_new(annotations, MODEL_ANNOTATION_WORKLOAD,
+                            json_string(model_uid_format(assignment->slot.workload_uid, uid)));
+    json_object_set_new(annotations, "shoal.dev/slot",
+                        json_sprintf("%" PRIu32, assignment->slot.ordinal));
     if (assignment->adopted)
-        (void)json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
+        json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
 }
 
 /* Returns the kind of the workload in whose slot a pending pod waits, or NULL. */
@@ -180,10 +180,10 @@ static void add_deletion(const struct wire_assignment *assignment, json_t *metad
     if (json_object_get(metadata, "deletionTimestamp") == NULL)
         field_set_time(metadata, "deletionTimestamp",
                        began_wall_ms + (uint64_t)assignment->grace_s * 1000);
-    (void)json_object_set_new(metadata, "deletionGracePeriodSeconds",
-                              json_integer(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING
-                                               ? assignment->grace_s
-                                               : 0));
+    json_object_set_new(metadata, "deletionGracePeriodSeconds",
+                        json_integer(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING
+                                         ? assignment->grace_s
+                                         : 0));
 }
 
 static bool is_node_lost(const struct wire_assignment *state)
@@ -207,14 +207,14 @@ static void add_why(struct api *api, const struct wire_assignment *state,
                                     : core_why_pending(api->host.core, state->slot.workload_uid,
                                                        state->slot.ordinal, text, sizeof(text)));
     if (state->node == 0 || message.size_bytes > 0)
-        (void)json_object_set_new(status, "message", present_text(message));
+        json_object_set_new(status, "message", present_text(message));
     if (state->node != 0)
         return;
     json_t *scheduled = json_array_get(json_object_get(status, "conditions"), 0);
-    (void)json_object_set_new(
+    json_object_set_new(
         scheduled, "reason",
         json_string(reasons[object != NULL ? model_pod_hold_of(object->body) : MODEL_HOLD_NONE]));
-    (void)json_object_set_new(scheduled, "message", present_text(message));
+    json_object_set_new(scheduled, "message", present_text(message));
 }
 
 /* What a pod is built from. It has a live assignment, an object, or both. */
@@ -259,8 +259,8 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
     /* As in Kubernetes, a deletion starts a generation. The store counts only one that it marks. */
     if ((parts->is_deleted || json_object_get(metadata, "deletionTimestamp") != NULL) &&
         (is_of_workload || object == NULL || !model_deletion_of(object->body).marked))
-        (void)json_object_set_new(metadata, "generation",
-                                  json_integer(field_number(metadata, "generation", 1) + 1));
+        json_object_set_new(metadata, "generation",
+                            json_integer(field_number(metadata, "generation", 1) + 1));
     struct wire_assignment pending = {.node = 0};
     if (kind != NULL && is_of_workload)
         add_slot(state, kind, metadata);
@@ -268,17 +268,17 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
              (kind = pending_slot(parts->listing->api, object, &pending.slot)) != NULL)
         add_slot(&pending, kind, metadata);
     if (parts->is_deleted)
-        (void)json_object_del(metadata, "finalizers");
+        json_object_del(metadata, "finalizers");
     if (object == NULL || (!is_of_workload && !parts->is_deleted))
         return;
     if (is_of_workload && state->created_wall_ms != 0 &&
         state->created_wall_ms < object->created_wall_ms)
         field_set_time(metadata, "creationTimestamp", state->created_wall_ms);
     const uint64_t revision = core_revision(parts->listing->api->host.core, object);
-    (void)json_object_set_new(metadata, "resourceVersion",
-                              revision_json(state->seq > revision
-                                                ? core_revision_raise(revision, state->seq)
-                                                : revision));
+    json_object_set_new(metadata, "resourceVersion",
+                        revision_json(state->seq > revision
+                                          ? core_revision_raise(revision, state->seq)
+                                          : revision));
 }
 
 static json_t *from_object(const struct pod_listing *listing, const struct store_object *object)
@@ -299,7 +299,7 @@ static json_t *build(const struct pod_parts *parts, const struct wire_assignment
                                         : from_template(parts->listing, state, parts->workload);
     json_t *spec = json_object_get(pod, "spec");
     if (parts->node_name[0] != '\0')
-        (void)json_object_set_new(spec, "nodeName", json_string(parts->node_name));
+        json_object_set_new(spec, "nodeName", json_string(parts->node_name));
     if (state->node != 0) /* For kubectl debug. */
         (void)json_ensure(spec, "securityContext", json_object);
     ephemeral_show(state, spec);
@@ -308,7 +308,7 @@ static json_t *build(const struct pod_parts *parts, const struct wire_assignment
     json_t *status =
         pod_status(parts->node, state, running != NULL ? json_object_get(running, "spec") : spec);
     add_why(api, state, parts->object, parts->why, status);
-    (void)json_object_set_new(pod, "status", status);
+    json_object_set_new(pod, "status", status);
     status_overlay(api, &model_kind_pod, pod);
     return pod;
 }
@@ -320,9 +320,9 @@ static void put_version_inputs(struct pod_listing *listing, const struct wire_as
 {
     json_t *cached = cached_template(listing, live);
     if (json_object_get(cached, "hash") == NULL)
-        (void)json_object_set_new(cached, "hash",
-                                  json_integer((json_int_t)rendered_hash(
-                                      listing->api, version_body(listing->api, live))));
+        json_object_set_new(cached, "hash",
+                            json_integer((json_int_t)rendered_hash(
+                                listing->api, version_body(listing->api, live))));
     const json_int_t hash = json_integer_value(json_object_get(cached, "hash"));
     RENDERED_INPUT(inputs, hash);
     buf_append_text(inputs,
@@ -417,7 +417,7 @@ static struct presented reuse_or_build(const struct pod_parts *parts,
     const char *name = field_text(pod, "spec.serviceAccountName");
     if (model_key_of(&account, &model_kind_serviceaccount, field_text(pod, "metadata.namespace"),
                      name[0] != '\0' ? name : "default"))
-        (void)model_key_format(&account, text);
+        model_key_format(&account, text);
     return rendered_add(api, &model_kind_pod, parts->key, bytes_of_buf(&inputs), text, pod);
 }
 

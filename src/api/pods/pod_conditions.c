@@ -128,8 +128,8 @@ static json_t *condition(const char *type, bool holds, wall_ms_t since_wall_ms, 
     json_t *json =
         json_pack("{s:s, s:s, s:n, s:o}", "type", type, "status", holds ? "True" : "False",
                   "lastProbeTime", "lastTransitionTime", present_time(since_wall_ms));
-    (void)json_object_set_new(json, "reason", json_string(reason));
-    (void)json_object_set_new(json, "message", message);
+    json_object_set_new(json, "reason", json_string(reason));
+    json_object_set_new(json, "message", message);
     return json;
 }
 
@@ -201,12 +201,12 @@ static void add_resize_conditions(const struct wire_assignment *assignment, json
 {
     const struct wire_resize *resize = &assignment->resize;
     if (resize->shortage.size_bytes > 0)
-        (void)json_array_append_new(conditions,
-                                    condition("PodResizePending", true, resize->changed_wall_ms,
-                                              resize->is_infeasible ? "Infeasible" : "Deferred",
-                                              present_text(resize->shortage)));
+        json_array_append_new(conditions,
+                              condition("PodResizePending", true, resize->changed_wall_ms,
+                                        resize->is_infeasible ? "Infeasible" : "Deferred",
+                                        present_text(resize->shortage)));
     if (resize->in_progress)
-        (void)json_array_append_new(conditions, in_progress_condition(assignment));
+        json_array_append_new(conditions, in_progress_condition(assignment));
 }
 
 json_t *pod_observed_generation(const struct wire_assignment *assignment)
@@ -235,14 +235,14 @@ json_t *pod_conditions(const struct wire_assignment *assignment, const json_t *s
         const wall_ms_t wall_ms = assignment->stopping_wall_ms != 0
                                       ? assignment->stopping_wall_ms
                                       : readiness_time(assignment, false);
-        (void)json_array_insert_new(conditions, 0,
-                                    condition("DisruptionTarget", true, wall_ms, json_text(reason),
-                                              present_text(assignment->message)));
+        json_array_insert_new(conditions, 0,
+                              condition("DisruptionTarget", true, wall_ms, json_text(reason),
+                                        present_text(assignment->message)));
     }
     if (!pod_has_ended(assignment))
         add_resize_conditions(assignment, conditions);
     json_auto_t *generation = pod_observed_generation(assignment);
     JSON_ARRAY_FOREACH (item, conditions)
-        (void)json_object_set(item, "observedGeneration", generation);
+        json_object_set(item, "observedGeneration", generation);
     return conditions;
 }

@@ -70,7 +70,7 @@ static void remove_item(json_t *object, const char *list, const json_t *item)
     json_t *items = json_object_get(object, list);
     for (size_t i = 0; i < json_array_size(items); i++)
         if (json_equal(json_array_get(items, i), item)) {
-            (void)json_array_remove(items, i);
+            json_array_remove(items, i);
             return;
         }
 }
@@ -115,7 +115,7 @@ void pod_defaults_add(struct api *api, const char *namespace_name, json_t *spec)
     if (spec == NULL)
         return;
     json_auto_t *fields = priorityclasses_pod_fields(api, field_text(spec, "priorityClassName"));
-    (void)json_object_update_missing(spec, fields);
+    json_object_update_missing(spec, fields);
     if (wants_token(api, namespace_name, spec))
         add_token(spec);
 }
@@ -128,7 +128,7 @@ void pod_defaults_remove(struct api *api, const char *namespace_name, const json
         api, field_text(stored != NULL ? stored : spec, "priorityClassName"));
     JSON_OBJECT_FOREACH (name, value, fields) {
         if (json_object_get(stored, name) == NULL && json_equal(json_object_get(spec, name), value))
-            (void)json_object_del(spec, name);
+            json_object_del(spec, name);
     }
     /* A new pod loses the volume only if it gets an equal one back. */
     if (stored != NULL ||
@@ -147,6 +147,5 @@ void pod_defaults_reorder(json_t *spec)
 
 void pod_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
-    (void)object;
     pod_defaults_add(api, field_text(json, "metadata.namespace"), json_object_get(json, "spec"));
 }

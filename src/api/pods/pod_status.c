@@ -88,7 +88,7 @@ static json_t *devices_status(struct bytes devices)
         json_t *kind = field_find(json, "name", name);
         if (kind == NULL) {
             kind = json_pack("{s:s, s:[]}", "name", name, "resources");
-            (void)json_array_append_new(json, kind);
+            json_array_append_new(json, kind);
         }
         json_append_to(kind, "resources", json_pack("{s:s}", "resourceID", equals + 1));
     }
@@ -164,13 +164,12 @@ static void add_container(const struct wire_assignment *assignment, size_t index
     container_details_add(status, index < resize->sizes_count ? &resize->sizes[index] : NULL,
                           container, node, json);
     if (status->devices.size_bytes > 0)
-        (void)json_object_set_new(json, "allocatedResourcesStatus",
-                                  devices_status(status->devices));
+        json_object_set_new(json, "allocatedResourcesStatus", devices_status(status->devices));
     if (status->last_reason.size_bytes > 0)
-        (void)json_object_set_new(json, "lastState", last_state(assignment, status));
+        json_object_set_new(json, "lastState", last_state(assignment, status));
     if (status->state != WIRE_CONTAINER_STATE_WAITING || status->last_reason.size_bytes > 0)
-        (void)json_object_set_new(json, "containerID",
-                                  container_id(assignment, status->name, status->restarts));
+        json_object_set_new(json, "containerID",
+                            container_id(assignment, status->name, status->restarts));
     json_append_to(lists,
                    status->ephemeral.size_bytes > 0 ? "ephemeralContainerStatuses"
                    : status->init                   ? "initContainerStatuses"
@@ -205,8 +204,8 @@ static void add_ip(json_t *status, const char *name, const char *list_name,
                    const uint8_t ip[static 16])
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    (void)json_object_set_new(status, name, json_string(address_format_ip(ip, text)));
-    (void)json_object_set_new(status, list_name, json_pack("[{s:s}]", "ip", text));
+    json_object_set_new(status, name, json_string(address_format_ip(ip, text)));
+    json_object_set_new(status, list_name, json_pack("[{s:s}]", "ip", text));
 }
 
 /* Returns true if the assignment's reason only repeats how one of its containers exited. Kubernetes
@@ -237,10 +236,10 @@ json_t *pod_status(const struct wire_member *node, const struct wire_assignment 
                              "conditions", pod_conditions(assignment, spec));
     if (assignment->node != 0) {
         add_containers(assignment, spec, node, json);
-        (void)json_object_set_new(json, "observedGeneration", pod_observed_generation(assignment));
+        json_object_set_new(json, "observedGeneration", pod_observed_generation(assignment));
         field_set_time(json, "startTime", assignment->created_wall_ms);
     }
-    (void)json_object_set_new(json, "qosClass", json_string(model_qos_class(spec)));
+    json_object_set_new(json, "qosClass", json_string(model_qos_class(spec)));
     if (assignment->ip.size_bytes == 16)
         add_ip(json, "podIP", "podIPs", assignment->ip.data);
     if (node != NULL)
@@ -248,9 +247,9 @@ json_t *pod_status(const struct wire_member *node, const struct wire_assignment 
     if (repeats_an_exit(assignment))
         return json;
     if (assignment->reason.size_bytes > 0)
-        (void)json_object_set_new(json, "reason", present_text(assignment->reason));
+        json_object_set_new(json, "reason", present_text(assignment->reason));
     if (assignment->message.size_bytes > 0)
-        (void)json_object_set_new(json, "message", present_text(assignment->message));
+        json_object_set_new(json, "message", present_text(assignment->message));
     return json;
 }
 
@@ -264,5 +263,5 @@ void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)
         if (container != NULL)
             json_append_to(added, "ephemeralContainers", container);
     }
-    (void)json_object_update(spec, added);
+    json_object_update(spec, added);
 }

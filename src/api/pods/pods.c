@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "lost_pods.h"
@@ -67,7 +68,7 @@ static bool add_lost_pods(struct pod_listing *listing, const char *prefix)
          lost = lost_pods_after(listing->api, lost->key)) {
         if (!listing->add(listing->context, present_lost(listing->api, lost)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", lost->key);
+        TEXT_COPY(cursor->after, lost->key);
     }
     list_next_part(cursor);
     return true;
@@ -78,9 +79,9 @@ static void encode_cursor(const struct pod_listing *listing, struct list_cursor 
 {
     const struct store_assignment_cursor *at = &listing->at;
     char uids[2][MODEL_UID_TEXT_BYTES];
-    (void)snprintf(cursor->after, sizeof(cursor->after), "%s.%" PRIx32 ".%" PRIx64 ".%s%s",
-                   model_uid_format(at->workload_uid, uids[0]), at->ordinal, at->node,
-                   model_uid_format(at->pod_uid, uids[1]), listing->is_at_separate ? ".s" : "");
+    TEXT_FORMAT(cursor->after, "%s.%" PRIx32 ".%" PRIx64 ".%s%s",
+                model_uid_format(at->workload_uid, uids[0]), at->ordinal, at->node,
+                model_uid_format(at->pod_uid, uids[1]), listing->is_at_separate ? ".s" : "");
 }
 
 /* Decodes a cursor. A malformed cursor needs no error; it just yields an arbitrary position. */
@@ -175,7 +176,7 @@ static bool add_pending_pods(struct pod_listing *listing, const char *prefix)
             pods_is_assigned(api, pod);
         if (!pass_pod(listing, is_hidden ? no_pod : present_pending(listing, pod)))
             return false;
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", pod->key);
+        TEXT_COPY(cursor->after, pod->key);
     }
     return true;
 }
@@ -192,8 +193,7 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
                                   .context = context,
                                   .takes_text = cursor->take != NULL && !cursor->takes_outline,
                                   .templates = templates};
-    (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
-                           prefix);
+    model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
     return (cursor->part != 0 || add_lost_pods(&listing, prefix)) &&
            (cursor->part != 1 || add_assigned_pods(&listing)) &&
            (cursor->part != 2 || add_pending_pods(&listing, prefix));

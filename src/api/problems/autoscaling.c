@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -53,7 +54,7 @@ void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *o
     base.hint = strcmp(reason, "FailedGetScale") == 0 || strcmp(reason, "AmbiguousSelector") == 0
                     ? HINT_AUTOSCALER_TARGET
                     : hint_of_metric(scan, object, base.namespace_name);
-    (void)snprintf(title, sizeof(title), "%s/%s", base.kind->singular, base.name);
+    TEXT_FORMAT(title, "%s/%s", base.kind->singular, base.name);
     buf_printf(&message, "cannot scale: %s", field_text(condition, "message"));
     base.type = &autoscaler_inactive;
     base.label = title;

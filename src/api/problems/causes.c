@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
@@ -110,8 +111,7 @@ static void take_quoted_name(const char *message, struct pod_cause *cause)
 {
     const char *quote = strchr(message, '"'), *end = quote != NULL ? strchr(quote + 1, '"') : NULL;
     if (end != NULL && (size_t)(end - quote) <= sizeof(cause->other))
-        (void)snprintf(cause->other, sizeof(cause->other), "%.*s", (int)(end - quote - 1),
-                       quote + 1);
+        TEXT_FORMAT(cause->other, "%.*s", (int)(end - quote - 1), quote + 1);
 }
 
 void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause)

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
@@ -63,8 +64,8 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
         scan->down_node = member->node;
         scan->down_wall_ms = now.wall_ms - for_ms;
     }
-    (void)snprintf(message, sizeof(message), "%s for %s", core_member_status_name(member->status),
-                   duration_format(for_ms, duration));
+    TEXT_FORMAT(message, "%s for %s", core_member_status_name(member->status),
+                duration_format(for_ms, duration));
     finding_key_prefix(&finding, &prefix);
     finding.type = &problem_node_down;
     finding.message = message;
@@ -84,7 +85,7 @@ static bool visit_member(struct problem_scan *scan, const struct core_member *me
     scan->after_node = member->node;
     scan->nodes_count +=
         member->status != CORE_MEMBER_LEFT && !member->banned && !member->superseded;
-    (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
+    TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
     if (is_down(scan->api, member))
         add_down_node(scan, member,
                       (struct finding){.kind = &model_kind_node, .name = name, .label = label});
@@ -157,7 +158,7 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
 {
     char name[256], label[264], reason[WIRE_PROBLEM_REASON_BYTES_MAX + 1];
     const struct finding node = {.kind = &model_kind_node, .name = name, .label = label};
-    (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
+    TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
     if (bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE))
         add_condition(scan, node, &safe_mode, "manages no pods: ", member->pressure);
     else
@@ -168,8 +169,8 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
                   "some addresses may be unreachable: ", member->overlap);
     for (size_t i = 0; i < member->problems_count; i++) {
         const struct wire_problem *problem = &member->problems[i];
-        (void)snprintf(reason, sizeof(reason), "%.*s", (int)problem->reason.size_bytes,
-                       (const char *)problem->reason.data);
+        TEXT_FORMAT(reason, "%.*s", (int)problem->reason.size_bytes,
+                    (const char *)problem->reason.data);
         const enum hint hint = hint_of_condition(reason); /* A newer agent has more reasons. */
         const struct problem_type type = {
             reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,
@@ -246,12 +247,12 @@ void diagnose_receivers(struct problem_scan *scan)
         char name[ALERTS_KEY_BYTES], label[ALERTS_KEY_BYTES], message[ALERTS_ERROR_BYTES + 32];
         if (!scan_may_continue(scan))
             break;
-        (void)snprintf(scan->after, sizeof(scan->after), "%s", receiver->key);
+        TEXT_COPY(scan->after, receiver->key);
         core_alerts_status(scan->api->host.core, receiver->key, &status);
         const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
-        (void)snprintf(name, sizeof(name), "receiver/%s", short_name);
-        (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);
-        (void)snprintf(message, sizeof(message), "alerts are not delivered: %s", status.error);
+        TEXT_FORMAT(name, "receiver/%s", short_name);
+        TEXT_FORMAT(label, "alert receiver %s", short_name);
+        TEXT_FORMAT(message, "alerts are not delivered: %s", status.error);
         if (status.error[0] != '\0')
             scan_add(scan, &(struct finding){.type = &receiver_failing,
                                              .name = name,

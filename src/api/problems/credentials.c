@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "auth/authorize.h"
 #include "auth/oidc.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
@@ -38,11 +39,11 @@ static void add_expiry(struct problem_scan *scan, struct finding finding, const 
 {
     char name[ACCESS_NAME_CHARS_MAX + 16], label[ACCESS_NAME_CHARS_MAX + 32];
     char message[64], time[TIMESTAMP_TEXT_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "credential/%s", finding.other);
-    (void)snprintf(label, sizeof(label), "%s %s", what, finding.other);
-    (void)snprintf(message, sizeof(message), "%s at %.32s",
-                   scan_now_wall_ms(scan) < ends_wall_ms ? "expires" : "expired",
-                   timestamp_format(ends_wall_ms, time));
+    TEXT_FORMAT(name, "credential/%s", finding.other);
+    TEXT_FORMAT(label, "%s %s", what, finding.other);
+    TEXT_FORMAT(message, "%s at %.32s",
+                scan_now_wall_ms(scan) < ends_wall_ms ? "expires" : "expired",
+                timestamp_format(ends_wall_ms, time));
     finding.name = name;
     finding.label = label;
     finding.message = message;
@@ -65,7 +66,7 @@ void diagnose_credentials(struct problem_scan *scan)
     CORE_OBJECTS_FOREACH (object, scan->api->host.core, ACCESS_PREFIX, .after = scan->after) {
         if (!scan_may_continue(scan))
             break;
-        (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+        TEXT_COPY(scan->after, object->key);
         json_auto_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
         const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
         const wall_ms_t ends_wall_ms = credentials_expiry(credential);

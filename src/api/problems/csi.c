@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_search.h"
@@ -31,7 +32,7 @@ void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct findin
     buf_auto_t message = BUF_INIT;
     if (driver == NULL || !model_provisioner_is_external(driver))
         return;
-    (void)snprintf(entry, sizeof(entry), "\"name\":\"%s\"", driver);
+    TEXT_FORMAT(entry, "\"name\":\"%s\"", driver);
     /* A CSINode outlives its node, and may come from a backup. */
     CORE_OBJECTS_FOREACH (csinode, scan->api->host.core,
                           model_key_prefix(&model_kind_csinode, NULL, prefix))

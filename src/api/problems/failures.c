@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/kube/shoal.h"
 #include "model/object/failure_record.h"
@@ -51,8 +52,8 @@ static const struct kube_failure_record *crashes_of(struct problem_scan *scan,
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
-    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
-                   (const char *)assignment->workload_key.data);
+    TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
+                (const char *)assignment->workload_key.data);
     const struct kube_failure_record *record =
         failures_of(scan, key, assignment->slot.workload_uid);
     /* A time that is further ahead comes from a wrong clock. */
@@ -104,7 +105,7 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
     const struct kube_failure_record *record = crashes_of(scan, assignment);
     if (record == NULL)
         return NULL;
-    (void)snprintf(template, sizeof(template), "%016" PRIx64, assignment->template_hash);
+    TEXT_FORMAT(template, "%016" PRIx64, assignment->template_hash);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
         assignment->phase > WIRE_POD_PHASE_RUNNING || strcmp(record->template, template) != 0)
         return NULL;
@@ -146,8 +147,7 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
         if (scheduled != NULL && failures_of(scan, object->key, object->uid)->is_set) {
             finding->schedule.reason = scheduled->type.reason;
             finding->schedule.kind = scheduled->kind;
-            (void)snprintf(finding->schedule.name, sizeof(finding->schedule.name), "%s",
-                           strrchr(object->key, '/') + 1);
+            TEXT_COPY(finding->schedule.name, strrchr(object->key, '/') + 1);
             return;
         }
     }
@@ -185,7 +185,7 @@ void diagnose_schedule(struct problem_scan *scan, const struct store_object *obj
         buf_printf(&message, "; the last success was at %s",
                    timestamp_format(succeeded_wall_ms, time));
     buf_printf(&label, "%s/%s", base.kind->singular, base.name);
-    (void)snprintf(retry, sizeof(retry), "retry-%" PRIu64, failed_wall_ms);
+    TEXT_FORMAT(retry, "retry-%" PRIu64, failed_wall_ms);
     base.type = &scheduled->type;
     base.label = buf_text(&label);
     base.message = buf_text(&message);

@@ -156,7 +156,7 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
     if (json_array_size(details) >= DETAILS_MAX && !comes_first)
         return NULL;
     json_t *detail = json_pack("{s:s, s:i, s:[]}", "message", message, "count", 0, "objects");
-    (void)json_array_insert_new(details, comes_first ? 0 : json_array_size(details), detail);
+    json_array_insert_new(details, comes_first ? 0 : json_array_size(details), detail);
     return detail;
 }
 
@@ -182,7 +182,7 @@ static void set_hint(const struct problem_scan *scan, json_t *detail, const stru
                                      .other = finding->other,
                                      .is_composed = is_composed(scan, finding)},
                 &text);
-    (void)json_object_set_new(detail, "hint", json_string(buf_text(&text)));
+    json_object_set_new(detail, "hint", json_string(buf_text(&text)));
 }
 
 /* Keeps a message from imitating a hint. Clients show text in backticks as a command, and a run of
@@ -211,13 +211,13 @@ static void add_detail(const struct problem_scan *scan, struct problem *problem,
     const char *name = finding->pod != NULL ? finding->pod : problem->name;
     if (detail != NULL && (json_integer_value(count) == 0 || comes_first))
         set_hint(scan, detail, finding);
-    (void)json_integer_set(count, json_integer_value(count) + 1);
+    json_integer_set(count, json_integer_value(count) + 1);
     if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)
-        (void)json_array_append_new(
-            objects, json_pack("{s:s, s:s*, s:s*, s:s*}", "label", label, "kind",
-                               kind != NULL ? kind->name : NULL, "namespace",
-                               is_namespaced(finding) ? problem->namespace_name : NULL, "name",
-                               kind != NULL ? name : NULL));
+        json_array_append_new(objects,
+                              json_pack("{s:s, s:s*, s:s*, s:s*}", "label", label, "kind",
+                                        kind != NULL ? kind->name : NULL, "namespace",
+                                        is_namespaced(finding) ? problem->namespace_name : NULL,
+                                        "name", kind != NULL ? name : NULL));
 }
 
 /* ---- Problems */
@@ -265,15 +265,14 @@ static void create(struct problem_scan *scan, const struct finding *finding,
     add_detail(scan, problem, detail, false);
     const char *namespace_name = problem->namespace_name;
     json_int_t count = json_integer_value(json_object_get(list->counts, namespace_name));
-    (void)json_object_set_new(list->counts, namespace_name, json_integer(count + 1));
-    (void)json_object_set_new(list->indexes, problem->key, json_integer((json_int_t)list->count++));
+    json_object_set_new(list->counts, namespace_name, json_integer(count + 1));
+    json_object_set_new(list->indexes, problem->key, json_integer((json_int_t)list->count++));
     list->namespaced_count += is_namespaced(finding);
     /* A problem with a second object is about pods that still run. */
     if (problem->kind != NULL && model_kind_is_workload(problem->kind) &&
         finding->other_kind == NULL &&
         json_object_get(scan->workload_problems, namespace_name) == NULL)
-        (void)json_object_set_new(scan->workload_problems, namespace_name,
-                                  json_string(problem->key));
+        json_object_set_new(scan->workload_problems, namespace_name, json_string(problem->key));
 }
 
 /* Adds a finding to its problem. One that needs attention by itself outranks those that are routine

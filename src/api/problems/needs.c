@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -100,12 +101,12 @@ static bool lacks_key(struct config_search *search, const struct store_object *o
         if (search->read_bytes > KEYS_READ_BYTES_MAX)
             return false;
         keys = json_object();
-        (void)json_object_set_new(search->keys, object->key, keys);
+        json_object_set_new(search->keys, object->key, keys);
         for (size_t i = 0; i < 2; i++) {
             struct slice_cursor cursor = {.object = slice_member(object->body, maps[i])};
             while (slice_next_member(&cursor))
-                (void)json_object_setn_new(keys, (const char *)cursor.key.data,
-                                           cursor.key.size_bytes, json_null());
+                json_object_setn_new(keys, (const char *)cursor.key.data, cursor.key.size_bytes,
+                                     json_null());
         }
     }
     return json_object_get(keys, key) == NULL;
@@ -124,13 +125,12 @@ static void check_reference(struct config_search *search, const json_t *referenc
     const bool is_found = presence == PRESENCE_FOUND;
     if (!field_true(reference, "optional") && json_object_get(search->result, "missing") == NULL &&
         (is_found ? key != NULL && lacks_key(search, object, key) : presence == PRESENCE_MISSING))
-        (void)json_object_set_new(
-            search->result, "missing",
-            json_pack("{s:s, s:s*}", "name", name, "key", is_found ? key : NULL));
+        json_object_set_new(search->result, "missing",
+                            json_pack("{s:s, s:s*}", "name", name, "key", is_found ? key : NULL));
     /* The files of a volume follow the object, but variables keep their values. */
     if (is_found && is_variable &&
         (int64_t)object->created_wall_ms > field_number(search->result, "newest.created", 0))
-        (void)json_object_set_new(
+        json_object_set_new(
             search->result, "newest",
             json_pack("{s:s, s:I}", "name", name, "created", (json_int_t)object->created_wall_ms));
 }
@@ -177,7 +177,7 @@ static json_t *collect_names(const json_t *items, const char *path, const json_t
     JSON_ARRAY_FOREACH (item, items) {
         if (field_at(item, path) != NULL &&
             json_object_get(skipped, field_text(item, "name")) == NULL)
-            (void)json_object_set_new(names, field_text(item, path), json_null());
+            json_object_set_new(names, field_text(item, path), json_null());
     }
     return names;
 }
@@ -194,7 +194,7 @@ static json_t *find_needs(const struct core *core, const char *namespace_name, s
     if (per_index != NULL && strcmp(field_text(version, "spec.completionMode"), "Indexed") == 0 &&
         field_at(field_find(field_at(spec, "volumes"), "name", per_index),
                  "persistentVolumeClaim") != NULL)
-        (void)json_object_set_new(templates, per_index, json_null());
+        json_object_set_new(templates, per_index, json_null());
     json_t *needs = json_pack("{s:o, s:o}", "templates", templates, "claims",
                               collect_names(json_object_get(spec, "volumes"),
                                             "persistentVolumeClaim.claimName", templates));
@@ -205,7 +205,7 @@ static json_t *find_needs(const struct core *core, const char *namespace_name, s
                                        .keys = json_object(),
                                        .result = json_object()};
         check_configs(&search, spec);
-        (void)json_object_set_new(needs, search.source->kind->singular, search.result);
+        json_object_set_new(needs, search.source->kind->singular, search.result);
         json_decref(search.keys);
     }
     return needs;
@@ -219,12 +219,11 @@ static const json_t *needs_of(struct problem_scan *scan, const struct wire_assig
     const uint8_t *uid = assignment->slot.workload_uid;
     char hash[17];
     if (memcmp(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid)) != 0)
-        (void)json_object_clear(scan->needs);
+        json_object_clear(scan->needs);
     memcpy(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid));
-    (void)snprintf(hash, sizeof(hash), "%016" PRIx64,
-                   assignment->template_hash ^ assignment->mutation);
+    TEXT_FORMAT(hash, "%016" PRIx64, assignment->template_hash ^ assignment->mutation);
     if (json_object_get(scan->needs, hash) == NULL)
-        (void)json_object_set_new(
+        json_object_set_new(
             scan->needs, hash,
             find_needs(core, namespace_name, core_assignment_body(core, assignment)));
     return json_object_get(scan->needs, hash);
@@ -275,8 +274,8 @@ static void diagnose_config(const struct running_pod *pod, const struct config_s
     char what[MODEL_NAME_CHARS_MAX + 80];
     finding.other_kind = source->kind;
     if (json_object_get(result, "missing") != NULL) {
-        (void)snprintf(what, sizeof(what),
-                       "has no key \"%.253s\" any more, so the pod cannot be started again", key);
+        TEXT_FORMAT(what, "has no key \"%.253s\" any more, so the pod cannot be started again",
+                    key);
         finding.type = &source->missing;
         finding.hint = key[0] != '\0' ? source->key_hint : HINT_NONE;
         finding.other = field_text(result, "missing.name");
@@ -328,8 +327,8 @@ void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *ass
 {
     const json_t *needs = needs_of(scan, assignment, base.namespace_name);
     char pod_name[MODEL_NAME_CHARS_MAX + 1], claim[2 * sizeof(pod_name)];
-    (void)snprintf(pod_name, sizeof(pod_name), "%.*s", (int)assignment->pod_name.size_bytes,
-                   (const char *)assignment->pod_name.data);
+    TEXT_FORMAT(pod_name, "%.*s", (int)assignment->pod_name.size_bytes,
+                (const char *)assignment->pod_name.data);
     base.pod = pod_name;
     const struct running_pod pod = {.scan = scan, .assignment = assignment, .base = base};
     for (size_t i = 0; i < CONFIG_SOURCES_COUNT; i++)
@@ -339,10 +338,9 @@ void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *ass
         diagnose_claim(&pod, name);
     JSON_OBJECT_FOREACH (name, none, json_object_get(needs, "templates")) {
         if (base.kind->runs_to_completion)
-            (void)snprintf(claim, sizeof(claim), "%s-%s-%" PRIu32, name, base.name,
-                           assignment->slot.ordinal);
+            TEXT_FORMAT(claim, "%s-%s-%" PRIu32, name, base.name, assignment->slot.ordinal);
         else
-            (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
+            TEXT_FORMAT(claim, "%s-%s", name, pod_name);
         diagnose_claim(&pod, claim);
     }
 }

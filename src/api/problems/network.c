@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/ingress_faults.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -71,7 +72,7 @@ void diagnose_ingress(struct problem_scan *scan, const struct store_object *obje
     struct ingress_faults faults;
     char label[MODEL_KEY_TEXT_BYTES_MAX];
     (base.kind->is_custom ? gateway_faults_find : ingress_faults_find)(scan->api, object, &faults);
-    (void)snprintf(label, sizeof(label), "%s/%s", base.kind->singular, base.name);
+    TEXT_FORMAT(label, "%s/%s", base.kind->singular, base.name);
     base.label = label;
     base.quotes_tenant = true;
     for (size_t i = 0; i < faults.count && faults.is_served; i++) {
@@ -106,7 +107,7 @@ void diagnose_service(struct problem_scan *scan, const struct store_object *obje
     char label[MODEL_KEY_TEXT_BYTES_MAX];
     service_diagnose(scan->api, object, service);
     const json_t *conditions = field_at(service, "status.conditions");
-    (void)snprintf(label, sizeof(label), "service/%s in %s", base.name, base.namespace_name);
+    TEXT_FORMAT(label, "service/%s in %s", base.name, base.namespace_name);
     base.label = label;
     JSON_ARRAY_FOREACH (condition, conditions) {
         const char *reason = field_text(condition, "reason");

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/gateway.h"
 #include "shoal/quarantine.h"
 
@@ -93,13 +94,13 @@ static void run_stage(struct problem_scan *scan, const struct stage *stage)
         stage->run(scan);
         return;
     }
-    (void)model_key_prefix(stage->kind,
-                           scan->namespace_name[0] != '\0' ? scan->namespace_name : NULL, prefix);
+    model_key_prefix(stage->kind, scan->namespace_name[0] != '\0' ? scan->namespace_name : NULL,
+                     prefix);
     CORE_OBJECTS_FOREACH (object, core, prefix, .after = scan->after) {
         struct model_key key;
         if (!scan_may_continue(scan))
             break;
-        (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+        TEXT_COPY(scan->after, object->key);
         if (model_key_parse(object->key, &key))
             stage->diagnose(scan, object,
                             (struct finding){.kind = stage->kind,
@@ -126,7 +127,7 @@ struct problem_scan *problem_scan_new(struct api *api, const char *namespace_nam
 {
     struct problem_scan *scan = MEM_NEW(struct problem_scan);
     scan->api = api;
-    (void)snprintf(scan->namespace_name, sizeof(scan->namespace_name), "%s", namespace_name);
+    TEXT_COPY(scan->namespace_name, namespace_name);
     if (user != NULL)
         scan->user = *user;
     problem_list_init(&scan->list);

@@ -55,7 +55,7 @@ static void write_problem(const struct problem *problem, const char *cause, stru
         problem->namespace_name, "object", object, "summary", buf_text(&summary), "hint",
         problem_hint(problem), "causedBy", cause, "details", problem->details);
     if (problem->is_routine)
-        (void)json_object_set_new(json, "routine", json_true());
+        json_object_set_new(json, "routine", json_true());
     model_json_write(json, text);
 }
 

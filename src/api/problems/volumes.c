@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -183,7 +184,7 @@ static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struc
     if (uid != NULL &&
         find_restored(scan->api->host.core,
                       model_key_prefix(finding.kind, finding.namespace_name, prefix), uid, &key)) {
-        (void)snprintf(prefix, sizeof(prefix), "pvc/%s in %s", key.name, finding.namespace_name);
+        TEXT_FORMAT(prefix, "pvc/%s in %s", key.name, finding.namespace_name);
         finding.other = finding.name;
         finding.name = key.name;
         finding.label = prefix;
@@ -207,7 +208,7 @@ void diagnose_pvc(struct problem_scan *scan, const struct store_object *object, 
 {
     json_auto_t *pvc = present_object(scan->api, object, base.kind);
     char label[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
+    TEXT_FORMAT(label, "pvc/%s in %s", base.name, base.namespace_name);
     base.label = label;
     diagnose_driver(scan, pvc, base);
     if (!diagnose_restore(scan, pvc, base))

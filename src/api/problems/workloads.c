@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "effect/pod_use.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -251,10 +252,9 @@ static void note_outage(struct problem_scan *scan, struct finding finding, bool 
     finding.type = &pods_not_ready;
     const struct problem *unready = scan_find(scan, &finding);
     if (unready != NULL && !unready->is_routine && unready->cause[0] == '\0')
-        (void)json_array_append_new(scan->client_problems,
-                                    json_integer(unready - scan->list.items));
+        json_array_append_new(scan->client_problems, json_integer(unready - scan->list.items));
     else if (is_unavailable && !finding.kind->runs_per_node)
-        (void)json_object_set_new(scan->disrupted_namespaces, finding.namespace_name, json_true());
+        json_object_set_new(scan->disrupted_namespaces, finding.namespace_name, json_true());
 }
 
 void attribute_clients(struct problem_scan *scan)
@@ -307,8 +307,8 @@ void diagnose_workload(struct problem_scan *scan, const struct store_object *obj
     if (kind->runs_to_completion && try_skip(scan, object, base.namespace_name))
         return;
     json_auto_t *workload = present_object(scan->api, object, kind);
-    (void)snprintf(title, sizeof(title), "%s%s%s/%s", kind->singular,
-                   kind->group[0] != '\0' ? "." : "", kind->group, base.name);
+    TEXT_FORMAT(title, "%s%s%s/%s", kind->singular, kind->group[0] != '\0' ? "." : "", kind->group,
+                base.name);
     base.label = title;
     schedule_find(scan, &base);
     base.down_node = scan_outage_after(scan, object);

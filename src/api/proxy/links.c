@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 
 /* Only the start of a URL decides how it is rewritten, so no more than this is held back. */
 #define URL_BYTES_MAX 1024
@@ -85,7 +86,7 @@ static const struct {
 static bool is_among(const char *tag, const char *tags)
 {
     char word[LINKS_NAME_CHARS_MAX + 3];
-    (void)snprintf(word, sizeof(word), " %s ", tag);
+    TEXT_FORMAT(word, " %s ", tag);
     return strstr(tags, word) != NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "metrics/metrics.h"
@@ -224,7 +225,7 @@ void proxy_service_handle(struct api_request *request, const struct resource_pat
         return;
     }
     char pod_name[MODEL_NAME_CHARS_MAX + 1];
-    (void)snprintf(pod_name, sizeof(pod_name), "%s", endpoint->pod_name);
+    TEXT_COPY(pod_name, endpoint->pod_name);
     serve_pod(request, path->namespace_name, pod_name, endpoint->ports[port], destination.tls);
 }
 

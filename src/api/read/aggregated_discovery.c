@@ -59,8 +59,8 @@ static json_t *find_resource(json_t *resources, json_t *by_name, const json_t *e
     resource = json_pack("{s:s%, s:s, s:s, s:[]}", "resource", name, length, "scope",
                          field_true(entry, "namespaced") ? "Namespaced" : "Cluster",
                          "singularResource", "", "verbs");
-    (void)json_object_setn(by_name, name, length, resource);
-    (void)json_array_append_new(resources, resource);
+    json_object_setn(by_name, name, length, resource);
+    json_array_append_new(resources, resource);
     return resource;
 }
 
@@ -71,7 +71,7 @@ json_t *aggregated_discovery_version(const char *version, json_t *entries)
         const char *slash = strchr(field_text(entry, "name"), '/');
         json_t *parent = find_resource(resources, by_name, entry);
         if (slash == NULL) {
-            (void)json_object_update_new(parent, resource_of(entry));
+            json_object_update_new(parent, resource_of(entry));
             continue;
         }
         json_append_to(parent, "subresources",

@@ -43,22 +43,22 @@ static json_t *resource(const struct model_kind_info *info)
                                                "get", "list", "patch", "update", "watch")
                                    : json_pack("[s,s,s]", "get", "list", "watch");
     if (api_kind(info)->has_own_writes) {
-        (void)json_array_insert_new(verbs, 0, json_string("delete"));
-        (void)json_array_append_new(verbs, json_string("patch"));
-        (void)json_array_append_new(verbs, json_string("update"));
+        json_array_insert_new(verbs, 0, json_string("delete"));
+        json_array_append_new(verbs, json_string("patch"));
+        json_array_append_new(verbs, json_string("update"));
     }
     json_t *json =
         json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", info->plural, "singularName", info->singular,
                   "namespaced", (int)info->namespaced, "kind", info->name, "verbs", verbs);
     if (info->short_name != NULL)
-        (void)json_object_set_new(json, "shortNames",
-                                  json_pack("[s, s*]", info->short_name, info->other_short_name));
+        json_object_set_new(json, "shortNames",
+                            json_pack("[s, s*]", info->short_name, info->other_short_name));
     if (info->category != NULL)
-        (void)json_object_set_new(json, "categories", json_pack("[s]", info->category));
+        json_object_set_new(json, "categories", json_pack("[s]", info->category));
     if (info->custom != NULL) {
         const json_t *spec = info->custom->definition->spec;
-        (void)json_object_set(json, "shortNames", field_at(spec, "names.shortNames"));
-        (void)json_object_set(json, "categories", field_at(spec, "names.categories"));
+        json_object_set(json, "shortNames", field_at(spec, "names.shortNames"));
+        json_object_set(json, "categories", field_at(spec, "names.categories"));
     }
     return json;
 }
@@ -81,33 +81,31 @@ static void add_subresources(const struct api *api, json_t *list,
         json_t *verbs = json_array();
         for (size_t method = 0; method < part->methods_count; method++)
             if (method_verbs[part->methods[method]] != NULL)
-                (void)json_array_append_new(verbs,
-                                            json_string(method_verbs[part->methods[method]]));
+                json_array_append_new(verbs, json_string(method_verbs[part->methods[method]]));
         buf_printf(&path, "%s/%s", info->plural, part->name);
         json_t *json = json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", buf_text(&path),
                                  "singularName", "", "namespaced", (int)info->namespaced, "kind",
                                  part->kind[0] != '\0' ? part->kind : info->name, "verbs", verbs);
         if (part->group[0] != '\0') {
-            (void)json_object_set_new(json, "group", json_string(part->group));
-            (void)json_object_set_new(json, "version", json_string(part->version));
+            json_object_set_new(json, "group", json_string(part->group));
+            json_object_set_new(json, "version", json_string(part->version));
         }
-        (void)json_array_append_new(list, json);
+        json_array_append_new(list, json);
     }
 }
 
 static void add_metered(json_t *list, const char *plural, const char *kind, bool namespaced)
 {
-    (void)json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:s, s:[s,s]}", "name", plural,
-                                                "singularName", "", "namespaced", (int)namespaced,
-                                                "kind", kind, "verbs", "get", "list"));
+    json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:s, s:[s,s]}", "name", plural,
+                                          "singularName", "", "namespaced", (int)namespaced, "kind",
+                                          kind, "verbs", "get", "list"));
 }
 
 static void add_reviews(json_t *list, const char *group, const char *version)
 {
     for (size_t i = 0; i < REVIEWS_COUNT; i++)
         if (strcmp(review_resources[i].group, group) == 0 && strcmp(version, "v1") == 0)
-            (void)json_array_append_new(list,
-                                        json_pack("{s:s+, s:s, s:b, s:s, s:[s]}", "name",
+            json_array_append_new(list, json_pack("{s:s+, s:s, s:b, s:s, s:[s]}", "name",
                                                   review_resources[i].singular, "s", "singularName",
                                                   review_resources[i].singular, "namespaced",
                                                   (int)review_resources[i].namespaced, "kind",
@@ -121,7 +119,7 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
     for (size_t i = 0; (info = kinds_served(api, i)) != NULL; i++) {
         if (!model_kind_has_version(info, group, version))
             continue;
-        (void)json_array_append_new(list, resource(info));
+        json_array_append_new(list, resource(info));
         add_subresources(api, list, info);
     }
     if (strcmp(group, METRICS_GROUP) == 0 && strcmp(version, METRICS_VERSION) == 0) {
@@ -186,7 +184,7 @@ static json_t *aggregate_version(struct api *api, const char *group, const char 
         return aggregated_discovery_version(version, resources_of(api, group, version));
     json_t *json = aggregated_discovery_version(version, json_incref(extension->resources));
     if (!extension->is_available || extension->resources == NULL)
-        (void)json_object_set_new(json, "freshness", json_string("Stale"));
+        json_object_set_new(json, "freshness", json_string("Stale"));
     return json;
 }
 
@@ -195,7 +193,7 @@ static json_t *aggregate(struct api *api, const char *name, const json_t *group)
     json_t *versions = json_array();
     JSON_ARRAY_FOREACH (item, json_object_get(group, "versions")) {
         const char *version = field_text(item, "version");
-        (void)json_array_append_new(versions, aggregate_version(api, name, version));
+        json_array_append_new(versions, aggregate_version(api, name, version));
     }
     return aggregated_discovery_group(name, versions);
 }
@@ -217,8 +215,8 @@ void groups_handle(struct api_request *request)
     bool aggregated = aggregated_discovery_is_wanted(request);
     json_t *groups = groups_by_name(request->api), *list = json_array();
     JSON_OBJECT_FOREACH (name, group, groups)
-        (void)json_array_append_new(list, aggregated ? aggregate(request->api, name, group)
-                                                     : json_incref(group));
+        json_array_append_new(list, aggregated ? aggregate(request->api, name, group)
+                                               : json_incref(group));
     json_decref(groups);
     if (aggregated)
         aggregated_discovery_respond(request, list);
@@ -236,7 +234,7 @@ void group_handle(struct api_request *request)
         respond_unserved(request);
         return;
     }
-    (void)json_object_set_new(group, "kind", json_string("APIGroup"));
-    (void)json_object_set_new(group, "apiVersion", json_string("v1"));
+    json_object_set_new(group, "kind", json_string("APIGroup"));
+    json_object_set_new(group, "apiVersion", json_string("v1"));
     respond_json(request, 200, group);
 }

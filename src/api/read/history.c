@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "read.h"
 
@@ -18,13 +19,13 @@ static bool add_version(struct history *history, const struct store_object *obje
     char name[256];
     char version[24];
     const char *writer = nodes_name(history->api, object->version.node, name);
-    (void)snprintf(version, sizeof(version), "%" PRIu64, object->version.hlc);
-    (void)json_array_append_new(
-        history->items,
-        json_pack("{s:s, s:o, s:s, s:I, s:s, s:o}", "resourceVersion", version, "writtenAt",
-                  present_time(object->version.hlc >> 16), "writer", writer, "generation",
-                  (json_int_t)object->generation, "outcome", outcome, "object",
-                  present_object(history->api, object, history->kind)));
+    TEXT_FORMAT(version, "%" PRIu64, object->version.hlc);
+    json_array_append_new(history->items,
+                          json_pack("{s:s, s:o, s:s, s:I, s:s, s:o}", "resourceVersion", version,
+                                    "writtenAt", present_time(object->version.hlc >> 16), "writer",
+                                    writer, "generation", (json_int_t)object->generation, "outcome",
+                                    outcome, "object",
+                                    present_object(history->api, object, history->kind)));
     return true;
 }
 

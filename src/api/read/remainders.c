@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "seal/at_rest.h"
 
 #define SEAL_CONTEXT "remainder"
@@ -191,7 +192,7 @@ void remainder_cursor(const struct remainder *remainder, size_t index,
 {
     const uint8_t *at = remainder->data.data + remainder->items[index].cursor_offset;
     ret_cursor->part = at[0];
-    (void)snprintf(ret_cursor->after, sizeof(ret_cursor->after), "%s", (const char *)at + 1);
+    TEXT_COPY(ret_cursor->after, (const char *)at + 1);
 }
 
 bool remainder_put_text(struct api *api, const struct remainder *remainder,

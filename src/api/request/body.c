@@ -70,7 +70,7 @@ static json_t *causes_of(const struct api_request *request, const struct model_i
     json_t *causes = json_array();
     for (size_t i = 0; i < issues->count; i++)
         if (!issues->items[i].warning)
-            (void)json_array_append_new(causes, cause_of(request, &issues->items[i]));
+            json_array_append_new(causes, cause_of(request, &issues->items[i]));
     return causes;
 }
 
@@ -207,7 +207,7 @@ static json_t *parse_document(struct api_request *request)
 
 void body_drop_marks(json_t *json)
 {
-    (void)json_object_del(json, "shoal");
+    json_object_del(json, "shoal");
 }
 
 json_t *body_document(struct api_request *request)
@@ -224,7 +224,7 @@ json_t *body_document(struct api_request *request)
         (given[0] == '\0' || strcmp(given, version->api_version) == 0)) {
         version->to_current(json);
         if (json_object_get(json, "kind") == NULL)
-            (void)json_object_set_new(json, "kind", json_string(kind->name));
+            json_object_set_new(json, "kind", json_string(kind->name));
     }
     return json;
 }

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "failures.h"
 #include "model/encoding/json_field.h"
 
@@ -23,10 +24,10 @@ json_t *status_details(const char *group, const char *kind, const char *name)
 {
     json_t *details = json_object();
     if (name != NULL && name[0] != '\0')
-        (void)json_object_set_new(details, "name", present_text(bytes_of_string(name)));
+        json_object_set_new(details, "name", present_text(bytes_of_string(name)));
     if (group[0] != '\0')
-        (void)json_object_set_new(details, "group", json_string(group));
-    (void)json_object_set_new(details, "kind", json_string(kind));
+        json_object_set_new(details, "group", json_string(group));
+    json_object_set_new(details, "kind", json_string(kind));
     return details;
 }
 
@@ -97,7 +98,7 @@ static json_t *details_of(const struct api_request *request, int status, json_t 
     json_t *details =
         kind == NULL || is_anonymous ? json_object() : subject_details(request, status);
     if (causes != NULL)
-        (void)json_object_set_new(details, "causes", causes);
+        json_object_set_new(details, "causes", causes);
     return details;
 }
 
@@ -128,7 +129,7 @@ void respond_bad_option(struct api_request *request, const char *name, const cha
                                      : method == HTTP1_PUT   ? "UpdateOptions"
                                                              : "CreateOptions",
                                      NULL);
-    (void)json_object_set_new(
+    json_object_set_new(
         details, "causes",
         json_pack("[{s:s, s:s, s:s}]", "reason", reason, "field", name, "message", problem));
     buf_printf(&message, "%s %s", name, problem);
@@ -141,8 +142,8 @@ void respond_invalid_field(struct api_request *request, const char *kind, const 
     buf_auto_t message = BUF_INIT;
     json_t *details = status_details(request->subject.kind->group, "", name);
     buf_printf(&message, "%s: %s", field, problem);
-    (void)json_object_set_new(details, "kind", present_text(bytes_of_string(kind)));
-    (void)json_object_set_new(details, "causes", causes_from(buf_text(&message)));
+    json_object_set_new(details, "kind", present_text(bytes_of_string(kind)));
+    json_object_set_new(details, "causes", causes_from(buf_text(&message)));
     respond_status(request, 422, "Invalid", details, buf_text(&message));
 }
 
@@ -190,10 +191,9 @@ json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
     const char *version = field_text(object, "apiVersion"), *slash = strchr(version, '/');
     if (kind == NULL || json_array_size(field_at(object, "metadata.finalizers")) > 0)
         return object;
-    (void)snprintf(group, sizeof(group), "%.*s", slash != NULL ? (int)(slash - version) : 0,
-                   version);
+    TEXT_FORMAT(group, "%.*s", slash != NULL ? (int)(slash - version) : 0, version);
     json_t *details = status_details(group, kind->plural, field_text(object, "metadata.name"));
-    (void)json_object_set(details, "uid", field_at(object, "metadata.uid"));
+    json_object_set(details, "uid", field_at(object, "metadata.uid"));
     json_decref(object);
     return json_pack("{s:s, s:s, s:{}, s:s, s:o}", "kind", "Status", "apiVersion", "v1", "metadata",
                      "status", "Success", "details", details);

@@ -10,7 +10,6 @@ struct submission {
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct api_request *request = request_resume(user);
-    (void)object;
     if (request == NULL)
         return;
     const struct submission *submission = request->pending.state;
@@ -52,7 +51,6 @@ void pending_submit_json(struct api_request *request, const struct core_request 
 static void on_fetched(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct api_request *request = request_resume(user);
-    (void)object;
     if (request != NULL && code == ERROR_LIMIT) {
         respond_header(request, "Retry-After", "1");
         respond_error(request, ERROR_UNAVAILABLE, message);
@@ -106,5 +104,4 @@ bool pending_fetch_workload(struct api_request *request, const struct resource_p
 void pending_ignore_reply(void *user, enum error_code code, const char *message,
                           struct bytes object)
 {
-    (void)user, (void)code, (void)message, (void)object;
 }

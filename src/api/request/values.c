@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "model/units/timestamp.h"
 
 json_t *present_time(wall_ms_t wall_ms)
@@ -37,7 +38,7 @@ json_t *present_condition(json_t *status, const char *type, bool is_true, const 
         "{s:s, s:s, s:o, s:s, s:s}", "type", type, "status", is_true ? "True" : "False",
         "lastTransitionTime", present_time(since_wall_ms), "reason", reason, "message", message);
     if (json_object_get(status, "conditions") == NULL)
-        (void)json_object_set_new(status, "conditions", json_array());
+        json_object_set_new(status, "conditions", json_array());
     return json_array_append_new(json_object_get(status, "conditions"), condition) == 0 ? condition
                                                                                         : NULL;
 }
@@ -45,7 +46,7 @@ json_t *present_condition(json_t *status, const char *type, bool is_true, const 
 json_t *revision_json(uint64_t revision)
 {
     char text[24];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, revision);
+    TEXT_FORMAT(text, "%" PRIu64, revision);
     return json_string(text);
 }
 

@@ -41,9 +41,9 @@ static void translate(json_t *json, const json_t *shown, const json_t *stored, c
     if (given == NULL || !json_equal(given, json_object_get(shown, name)))
         return;
     if (ours != NULL)
-        (void)json_object_set(json, name, ours);
+        json_object_set(json, name, ours);
     else
-        (void)json_object_del(json, name);
+        json_object_del(json, name);
 }
 
 void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json)
@@ -74,21 +74,21 @@ void computed_fields_add(struct api *api, const struct resource_path *path, json
         const json_t *stored = field_at(versions.stored, maps[i]);
         if (map == NULL && i > 0 && json_object_size(field_at(versions.shown, maps[i])) > 0) {
             map = json_object();
-            (void)json_object_set_new(metadata, "annotations", map);
+            json_object_set_new(metadata, "annotations", map);
         }
         JSON_OBJECT_FOREACH (name, value, field_at(versions.shown, maps[i])) {
             if (json_object_get(stored, name) == NULL && json_object_get(map, name) == NULL)
-                (void)json_object_set(map, name, value);
+                json_object_set(map, name, value);
         }
     }
     for (size_t i = 0; i < sizeof(identity) / sizeof(identity[0]) && versions.stored != NULL; i++) {
         json_t *value = json_object_get(json_object_get(versions.shown, "metadata"), identity[i]);
         if (value != NULL)
-            (void)json_object_set(metadata, identity[i], value);
+            json_object_set(metadata, identity[i], value);
     }
     if (versions.stored != NULL && field_at(versions.shown, "metadata.generation") == NULL)
-        (void)json_object_del(metadata, "generation");
+        json_object_del(metadata, "generation");
     if (versions.stored != NULL && json_object_get(versions.shown, "status") != NULL)
-        (void)json_object_set(json, "status", json_object_get(versions.shown, "status"));
+        json_object_set(json, "status", json_object_get(versions.shown, "status"));
     release(&versions);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backends/backend.h"
+#include "base/text.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -58,9 +59,8 @@ static json_t *read_stored(struct api *api, const char *key, bool needs_managers
                        : slice_parse_hollow(object.body, true);
     if (json == NULL)
         json = present_body(api, &object);
-    (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);
-    (void)json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
-                              json_string(version));
+    TEXT_FORMAT(version, "%" PRIu64, object.version.hlc);
+    json_object_set_new(json_object_get(json, "metadata"), "resourceVersion", json_string(version));
     return json;
 }
 
@@ -88,7 +88,7 @@ bool list_present(struct api *api, struct list_cursor *cursor, const struct stor
                               ? cursor->take(context, present_reusing(api, object, kind))
                               : add(context, present_object(api, object, kind));
     if (is_added)
-        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", object->key);
+        TEXT_COPY(cursor->after, object->key);
     return is_added;
 }
 
@@ -96,17 +96,17 @@ void path_key_prefix(const struct resource_path *path, char text[static MODEL_KE
 {
     struct model_key key;
     if (path->name != NULL && model_key_of(&key, path->kind, path->namespace_name, path->name))
-        (void)model_key_format(&key, text);
+        model_key_format(&key, text);
     else
-        (void)model_key_prefix(path->kind,
-                               path->namespace_name[0] != '\0' ? path->namespace_name : NULL, text);
+        model_key_prefix(path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
+                         text);
 }
 
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
+    model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
     CORE_OBJECTS_FOREACH (object, api->host.core, prefix, .after = cursor->after, .is_raw = true)
         if (!list_present(api, cursor, object, kind, add, context))
             return false;

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "custom/custom.h"
 #include "custom/definitions.h"
@@ -39,9 +40,9 @@ static bool add_conflict(void *context, const struct store_object *object, bool 
     char version[24];
     if (!lost)
         return true;
-    (void)snprintf(version, sizeof(version), "%" PRIu64, object->version.hlc);
-    (void)json_array_append_new(
-        conflicts->items, json_pack("{s:s, s:o, s:s}", "resourceVersion", version, "writtenAt",
+    TEXT_FORMAT(version, "%" PRIu64, object->version.hlc);
+    json_array_append_new(conflicts->items,
+                          json_pack("{s:s, s:o, s:s}", "resourceVersion", version, "writtenAt",
                                     present_time(object->version.hlc >> 16), "writer",
                                     nodes_name(conflicts->api, object->version.node, name)));
     return true;
@@ -65,10 +66,10 @@ static void add_computed(struct api *api, const struct store_object *object,
     if (kind->enrich != NULL)
         kind->enrich(api, object, json);
     if (kind->initial_status != NULL && object->version.hlc == 0)
-        (void)json_object_set_new(json, "status", kind->initial_status(json));
+        json_object_set_new(json, "status", kind->initial_status(json));
     else if (kind->status != NULL)
-        (void)json_object_set_new(json, "status",
-                                  status != NULL ? json_incref(status) : kind->status(api, object));
+        json_object_set_new(json, "status",
+                            status != NULL ? json_incref(status) : kind->status(api, object));
     if (kind->complete != NULL)
         kind->complete(json);
     if (status_is_writable(info))
@@ -102,15 +103,15 @@ static void add_server_metadata(struct api *api, const struct store_object *obje
                                 const struct model_kind_info *kind, json_t *metadata)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
-    (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
+    json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
+    json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
     if (shows_generation(kind))
-        (void)json_object_set_new(metadata, "generation",
-                                  json_integer((json_int_t)shown_generation(object, kind)));
+        json_object_set_new(metadata, "generation",
+                            json_integer((json_int_t)shown_generation(object, kind)));
     if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace &&
         !kind->defines_resource)
-        (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
-    (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
+        json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
+    json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
 }
 
 json_t *present_folded(struct api *api, const struct store_object *object,
@@ -135,12 +136,12 @@ static json_t *present_with(struct api *api, const struct store_object *object,
     json_t *metadata = json_object_get(json, "metadata");
     if (metadata == NULL) {
         metadata = json_object();
-        (void)json_object_set_new(json, "metadata", metadata);
+        json_object_set_new(json, "metadata", metadata);
     }
-    (void)json_object_del(json, "shoal"); /* The mark of a mirror (model/pod/mirror.h). */
-    if (kind->name[0] != '\0') {          /* A custom object may have no definition. */
-        (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
-        (void)json_object_set_new(json, "kind", json_string(kind->name));
+    json_object_del(json, "shoal"); /* The mark of a mirror (model/pod/mirror.h). */
+    if (kind->name[0] != '\0') {    /* A custom object may have no definition. */
+        json_object_set_new(json, "apiVersion", json_string(kind->api_version));
+        json_object_set_new(json, "kind", json_string(kind->name));
     }
     add_server_metadata(api, object, kind, metadata);
     if (quarantine_shows_raw(api, object))
@@ -189,7 +190,7 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
         item = json_deep_copy(shared);
     }
     if (json_array_size(lost) > 0)
-        (void)json_object_set_new(item, "shoal", json_pack("{s:O}", "conflictsLost", lost));
+        json_object_set_new(item, "shoal", json_pack("{s:O}", "conflictsLost", lost));
     core_enter(api->host.core, object->key);
     if (api_kind(kind)->diagnose != NULL)
         api_kind(kind)->diagnose(api, object, item);
@@ -247,9 +248,9 @@ static json_t *selectable_part(const struct model_kind_info *kind, struct bytes 
                              slice_parse(slice_member(metadata, "labels")), "name",
                              slice_parse(slice_member(metadata, "name")), "namespace",
                              slice_parse(slice_member(metadata, "namespace")));
-    (void)json_object_update(json_object_get(tree, "metadata"), added);
+    json_object_update(json_object_get(tree, "metadata"), added);
     for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++)
-        (void)json_object_set_new(tree, *name, slice_parse(slice_member(body, *name)));
+        json_object_set_new(tree, *name, slice_parse(slice_member(body, *name)));
     return tree;
 }
 

@@ -135,16 +135,16 @@ struct presented view_select(const struct view *view, struct api *api, struct pr
 
 static void add_definition(json_t *definitions, const char *name, const char *type, bool wide)
 {
-    (void)json_array_append_new(definitions, json_pack("{s:s, s:s%, s:s, s:s, s:i}", "name", name,
-                                                       "type", type, strcspn(type, "/"), "format",
-                                                       strcmp(name, "Name") == 0 ? "name" : "",
-                                                       "description", "", "priority", (int)wide));
+    json_array_append_new(definitions, json_pack("{s:s, s:s%, s:s, s:s, s:i}", "name", name, "type",
+                                                 type, strcspn(type, "/"), "format",
+                                                 strcmp(name, "Name") == 0 ? "name" : "",
+                                                 "description", "", "priority", (int)wide));
 }
 
 /* Takes ownership of `more`, and returns `list`. */
 static json_t *extend(json_t *list, json_t *more)
 {
-    (void)json_array_extend(list, more);
+    json_array_extend(list, more);
     json_decref(more);
     return list;
 }
@@ -171,9 +171,9 @@ static json_t *partial(const json_t *item)
                         MODEL_ANNOTATION_TEMPLATE_GENERATION) != NULL) {
         json_t *copy = json_deep_copy(metadata),
                *annotations = json_object_get(copy, "annotations");
-        (void)json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
+        json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
         if (json_object_size(annotations) == 0)
-            (void)json_object_del(copy, "annotations");
+            json_object_del(copy, "annotations");
         json_decref(metadata);
         metadata = copy;
     }
@@ -200,13 +200,13 @@ static json_t *cells_of(const struct view *view, struct api *api, json_t *item)
     struct model_cell cell = {.text = BUF_INIT};
     json_t *cells = json_array();
     if (!view->kind->unnamed)
-        (void)json_array_append_new(cells, json_string(field_text(item, "metadata.name")));
+        json_array_append_new(cells, json_string(field_text(item, "metadata.name")));
     if (view->kind->custom != NULL)
         return extend(cells, model_custom_cells(view->kind->custom, item, now_wall_ms));
     for (size_t i = 0; i < view->kind->columns_count; i++) {
         if (!quarantine_is_marked(item))
             model_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
-        (void)json_array_append_new(cells, value_of(&view->kind->columns[i], &cell));
+        json_array_append_new(cells, value_of(&view->kind->columns[i], &cell));
     }
     buf_fini(&cell.text);
     return cells;
@@ -216,7 +216,7 @@ static json_t *row_of(const struct view *view, struct api *api, json_t *item)
 {
     json_t *row = json_pack("{s:o}", "cells", cells_of(view, api, item));
     if (!view->no_objects)
-        (void)json_object_set_new(row, "object", view->objects ? json_incref(item) : partial(item));
+        json_object_set_new(row, "object", view->objects ? json_incref(item) : partial(item));
     json_decref(item);
     return row;
 }
@@ -318,8 +318,8 @@ json_t *view_bookmark(const struct view *view, uint64_t revision, bool ends_init
 {
     json_t *metadata = json_pack("{s:o}", "resourceVersion", revision_json(revision));
     if (ends_initial_events)
-        (void)json_object_set_new(metadata, "annotations",
-                                  json_pack("{s:s}", "k8s.io/initial-events-end", "true"));
+        json_object_set_new(metadata, "annotations",
+                            json_pack("{s:s}", "k8s.io/initial-events-end", "true"));
     return json_pack("{s:s, s:s, s:o}", "kind", kind_of(view), "apiVersion", api_version_of(view),
                      "metadata", metadata);
 }

@@ -44,7 +44,7 @@ static uint64_t node_of(struct bytes key)
 
 static const char *node_id_text(uint64_t node, char text[static 17])
 {
-    (void)snprintf(text, 17, "%016" PRIx64, node);
+    snprintf(text, 17, "%016" PRIx64, node);
     return text;
 }
 
@@ -52,8 +52,8 @@ static void know_node(struct api *api, const struct core_member *member)
 {
     char id[17];
     if (member->listed)
-        (void)json_object_set_new(api->node_names, node_id_text(member->node, id),
-                                  present_text(member->record->name));
+        json_object_set_new(api->node_names, node_id_text(member->node, id),
+                            present_text(member->record->name));
 }
 
 void changes_know_nodes(struct api *api)
@@ -79,7 +79,7 @@ static void note_node(struct api *api, uint64_t node)
     bool exists = core_member(api->host.core, node, &member);
     note_node_name(api, before, EFFECT_CHANGED);
     if (!exists || !member.listed) {
-        (void)json_object_del(api->node_names, id);
+        json_object_del(api->node_names, id);
     } else if (!bytes_equal_string(member.record->name, before)) {
         know_node(api, &member);
         note_node_name(api, json_text(json_object_get(api->node_names, id)), EFFECT_APPEARED);
@@ -98,7 +98,7 @@ static void note_changed(struct api *api, const char *key)
 static void note_all(struct api *api, enum model_kind kind, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(model_kind_info(kind), namespace_name, prefix);
+    model_key_prefix(model_kind_info(kind), namespace_name, prefix);
     if (!changes_are_logged(api, kind))
         change_log_skip(api->change_log, api_now(api), kind);
     else
@@ -191,7 +191,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     note_counters(api, &key, assignment.template_hash);
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
-    (void)model_key_format(&pod, text);
+    model_key_format(&pod, text);
     credentials_on_change(api, bytes_of_string(text));
     if (early_pods_withhold(api, &pod, change, &assignment))
         return;

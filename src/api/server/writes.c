@@ -180,7 +180,7 @@ static struct write_digest facts_of(const struct write *write)
     const struct store_object *status = found != NULL && status_may_be_stored(write->path.kind)
                                             ? core_get(api->host.core, status_key(found, text))
                                             : NULL;
-    (void)json_object_del(object, "status");
+    json_object_del(object, "status");
     json_decref(found);
     return write_digest_of(json_pack(
         "[o?, I, I, I, I, I]", object, (json_int_t)stored.version.hlc,

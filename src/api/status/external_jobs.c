@@ -137,7 +137,6 @@ bool external_job_check(struct api_request *request, const struct resource_path 
     const char *const messages[] = {
         check_job_conditions(before, status), check_job_counts(spec, before, status),
         check_job_times(spec, before, status), check_job_indexes(spec, status)};
-    (void)path;
     for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
         if (messages[i] != NULL) {
             respond_failure(request, 422, "Invalid", NULL, "status.%s", messages[i]);

@@ -12,7 +12,6 @@ bool capacity_check(struct api_request *request, const struct resource_path *pat
 {
     size_t count = 0;
     bool grows = false;
-    (void)path;
     JSON_OBJECT_FOREACH (name, quantity, json_object_get(status, "capacity")) {
         if (!model_is_extended_resource(name))
             continue;
@@ -36,16 +35,16 @@ void capacity_keep(const json_t *shown, const json_t *stored, const json_t *writ
     json_t *before = json_object_get(stored, "capacity"), *capacity = json_object();
     JSON_OBJECT_FOREACH (name, quantity, before) {
         if (!json_is_null(quantity))
-            (void)json_object_set_new(capacity, name, json_null());
+            json_object_set_new(capacity, name, json_null());
     }
     JSON_OBJECT_FOREACH (name, quantity, json_object_get(written, "capacity")) {
         bool is_device = json_object_get(before, name) == NULL &&
                          json_object_get(json_object_get(shown, "capacity"), name) != NULL;
         if (model_is_extended_resource(name) && !is_device)
-            (void)json_object_set(capacity, name, quantity);
+            json_object_set(capacity, name, quantity);
     }
     if (json_object_size(capacity) > 0)
-        (void)json_object_set(kept, "capacity", capacity);
+        json_object_set(kept, "capacity", capacity);
     json_decref(capacity);
 }
 
@@ -55,8 +54,8 @@ void capacity_show(const json_t *stored, json_t *object)
     JSON_OBJECT_FOREACH (name, quantity, json_object_get(stored, "capacity")) {
         for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++)
             if (json_is_null(quantity))
-                (void)json_object_del(field_at(object, maps[i]), name);
+                json_object_del(field_at(object, maps[i]), name);
             else
-                (void)json_object_set(field_at(object, maps[i]), name, quantity);
+                json_object_set(field_at(object, maps[i]), name, quantity);
     }
 }

@@ -48,23 +48,23 @@ static void add_conditions(json_t *status, const json_t *stored)
     json_t *all = computed != NULL ? json_copy(computed) : json_array();
     JSON_ARRAY_FOREACH (condition, stored) {
         if (field_find(computed, "type", field_text(condition, "type")) == NULL)
-            (void)json_array_append(all, condition);
+            json_array_append(all, condition);
     }
-    (void)json_object_set_new(status, "conditions", all);
+    json_object_set_new(status, "conditions", all);
 }
 
 static void add_fields(const struct status_rules *rules, json_t *stored, json_t *object)
 {
     json_t *computed = json_object_get(object, "status");
     json_t *status = computed != NULL && !rules->all ? json_copy(computed) : json_object();
-    (void)json_object_set_new(object, "status", status);
+    json_object_set_new(object, "status", status);
     if (rules->all) {
-        (void)json_object_update(status, stored);
+        json_object_update(status, stored);
         return;
     }
     for (const char *const *field = rules->fields; *field != NULL; field++)
         if (json_object_get(stored, *field) != NULL)
-            (void)json_object_set(status, *field, json_object_get(stored, *field));
+            json_object_set(status, *field, json_object_get(stored, *field));
     if (json_object_get(stored, "conditions") != NULL)
         add_conditions(status, json_object_get(stored, "conditions"));
     if (rules->show != NULL)
@@ -80,10 +80,10 @@ void status_add_managers(json_t *object, const json_t *body)
     json_t *all = json_array();
     JSON_ARRAY_FOREACH (entry, json_object_get(metadata, "managedFields"))
         if (!model_manages_status(entry))
-            (void)json_array_append(all, entry);
-    (void)json_array_extend(all, managers);
+            json_array_append(all, entry);
+    json_array_extend(all, managers);
     model_managed_sort(all);
-    (void)json_object_set_new(metadata, "managedFields", all);
+    json_object_set_new(metadata, "managedFields", all);
 }
 
 void status_overlay(struct api *api, const struct model_kind_info *kind, json_t *object)
@@ -100,7 +100,7 @@ void status_overlay(struct api *api, const struct model_kind_info *kind, json_t 
         status_add_managers(object, body);
     /* The raised resourceVersion still identifies the version of the object itself. */
     if (revision >> REVISION_MS_SHIFT < changed_ms)
-        (void)json_object_set_new(
+        json_object_set_new(
             metadata, "resourceVersion",
             revision_json(core_revision_raise(revision, (changed_ms - 1) << REVISION_MS_SHIFT)));
 }
@@ -113,7 +113,7 @@ json_t *status_as_written(struct api *api, const struct model_kind_info *kind, j
     json_t *written = json_object_get(body, "written"), *copy = NULL;
     if (written != NULL && status_revision_of(object) >> REVISION_MS_SHIFT == changed_ms) {
         copy = json_copy(object);
-        (void)json_object_set(copy, "status", written);
+        json_object_set(copy, "status", written);
     }
     return copy;
 }
@@ -128,7 +128,7 @@ static json_t *owned_conditions(const json_t *shown, const json_t *stored, const
         const char *type = field_text(condition, "type");
         const json_t *current = field_find(shown, "type", type);
         if (current == NULL || json_equal(current, field_find(stored, "type", type)))
-            (void)json_array_append(owned, condition);
+            json_array_append(owned, condition);
     }
     return owned;
 }
@@ -145,13 +145,13 @@ json_t *status_owned_part(const struct status_rules *rules, json_t *shown, json_
         if (model_status_is_same(value, json_object_get(shown, *field)))
             value = json_object_get(stored, *field);
         if (!model_status_is_same(value, NULL))
-            (void)json_object_set(kept, *field, value);
+            json_object_set(kept, *field, value);
     }
     json_auto_t *conditions = owned_conditions(json_object_get(shown, "conditions"),
                                                json_object_get(stored, "conditions"),
                                                json_object_get(written, "conditions"));
     if (json_array_size(conditions) > 0)
-        (void)json_object_set(kept, "conditions", conditions);
+        json_object_set(kept, "conditions", conditions);
     if (rules->keep != NULL)
         rules->keep(shown, stored, written, kept);
     return kept;

@@ -24,7 +24,6 @@ static bool check_service(struct api_request *request, const struct resource_pat
                           const json_t *service, json_t *status)
 {
     const json_t *addresses = field_at(status, "loadBalancer.ingress");
-    (void)path;
     if (json_array_size(addresses) > 0 && !is_load_balancer(service)) {
         respond_failure(request, 422, "Invalid", NULL,
                         "status.loadBalancer.ingress: requires spec.type LoadBalancer");
@@ -34,7 +33,7 @@ static bool check_service(struct api_request *request, const struct resource_pat
         return true;
     JSON_ARRAY_FOREACH (address, addresses) {
         if (field_text(address, "ip")[0] != '\0' && field_text(address, "ipMode")[0] == '\0')
-            (void)json_object_set_new(address, "ipMode", json_string("VIP"));
+            json_object_set_new(address, "ipMode", json_string("VIP"));
     }
     return true;
 }
@@ -42,10 +41,8 @@ static bool check_service(struct api_request *request, const struct resource_pat
 /* Hides the addresses of a Service whose type has changed since they were written. */
 static void show_service(const json_t *stored, json_t *service)
 {
-    (void)stored;
     if (!is_load_balancer(service))
-        (void)json_object_set_new(json_object_get(service, "status"), "loadBalancer",
-                                  json_object());
+        json_object_set_new(json_object_get(service, "status"), "loadBalancer", json_object());
 }
 
 /* In Kubernetes, the kubelet stops a pod that a client marks as failed, and a controller that keeps
@@ -78,9 +75,8 @@ static bool is_external_claim(const json_t *pvc)
 static void keep_capacity(const json_t *shown, const json_t *stored, const json_t *written,
                           json_t *kept)
 {
-    (void)shown, (void)stored;
     if (json_object_get(written, "capacity") != NULL)
-        (void)json_object_set(kept, "capacity", json_object_get(written, "capacity"));
+        json_object_set(kept, "capacity", json_object_get(written, "capacity"));
 }
 
 static const char *const resizer_fields[] = {

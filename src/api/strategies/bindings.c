@@ -21,7 +21,7 @@ static json_t *subjects_foreign(const json_t *binding, const char *namespace_nam
     JSON_ARRAY_FOREACH (subject, json_object_get(binding, "subjects"))
         if (subject_home(subject_read(subject, namespace_name, &name), home) &&
             strcmp(home, namespace_name) != 0)
-            (void)json_object_set_new_nocheck(accounts, buf_text(&name), json_true());
+            json_object_set_new_nocheck(accounts, buf_text(&name), json_true());
     return accounts;
 }
 
@@ -51,7 +51,7 @@ bool subjects_choose(struct api_request *request, const struct resource_path *pa
     if (subjects_are_by_tenant(write_stored(request->write), path, json))
         model_annotate(json, SUBJECTS_BY_TENANT, json_string("true"));
     else
-        (void)json_object_del(field_at(json, "metadata.annotations"), SUBJECTS_BY_TENANT);
+        json_object_del(field_at(json, "metadata.annotations"), SUBJECTS_BY_TENANT);
     return true;
 }
 

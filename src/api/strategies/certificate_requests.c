@@ -30,10 +30,10 @@ bool certificate_request_choose(struct api_request *request, const struct resour
     if (current != NULL) {
         if (differs(spec, json_object_get(current, "spec")))
             respond_warning(request, "spec: is immutable, and was not changed");
-        (void)json_object_set(json, "spec", json_object_get(current, "spec"));
+        json_object_set(json, "spec", json_object_get(current, "spec"));
     } else {
         json_auto_t *user = access_present_user(&request->user);
-        (void)json_object_update(spec, user);
+        json_object_update(spec, user);
     }
     return true;
 }
@@ -92,12 +92,12 @@ static json_t *with_old_decisions(const json_t *before, const json_t *written)
         if (is_decision(type))
             condition = field_find(before, "type", type);
         if (condition != NULL)
-            (void)json_array_append_new(conditions, model_json_copy(condition));
+            json_array_append_new(conditions, model_json_copy(condition));
     }
     JSON_ARRAY_FOREACH (item, before) {
         const char *type = field_text(item, "type");
         if (is_decision(type) && field_find(conditions, "type", type) == NULL)
-            (void)json_array_append_new(conditions, model_json_copy(item));
+            json_array_append_new(conditions, model_json_copy(item));
     }
     return conditions;
 }
@@ -110,10 +110,10 @@ static void add_times(wall_ms_t now_wall_ms, const json_t *before, json_t *condi
         bool same =
             json_equal(json_object_get(old, "status"), json_object_get(condition, "status"));
         if (field_text(condition, "lastUpdateTime")[0] == '\0')
-            (void)json_object_set(condition, "lastUpdateTime", now);
+            json_object_set(condition, "lastUpdateTime", now);
         if (field_text(condition, "lastTransitionTime")[0] == '\0')
-            (void)json_object_set(condition, "lastTransitionTime",
-                                  same ? json_object_get(old, "lastTransitionTime") : now);
+            json_object_set(condition, "lastTransitionTime",
+                            same ? json_object_get(old, "lastTransitionTime") : now);
     }
 }
 
@@ -153,15 +153,15 @@ static void restore_other_part(bool approves, const json_t *object, json_t *stat
 {
     json_t *certificate = field_at(object, "status.certificate");
     if (approves && certificate != NULL)
-        (void)json_object_set(status, "certificate", certificate);
+        json_object_set(status, "certificate", certificate);
     else if (approves)
-        (void)json_object_del(status, "certificate");
+        json_object_del(status, "certificate");
     else
-        (void)json_object_set_new(status, "conditions",
-                                  with_old_decisions(field_at(object, "status.conditions"),
-                                                     json_object_get(status, "conditions")));
+        json_object_set_new(status, "conditions",
+                            with_old_decisions(field_at(object, "status.conditions"),
+                                               json_object_get(status, "conditions")));
     if (json_array_size(json_object_get(status, "conditions")) == 0)
-        (void)json_object_del(status, "conditions");
+        json_object_del(status, "conditions");
 }
 
 bool certificate_request_check_status(struct api_request *request, const struct resource_path *path,

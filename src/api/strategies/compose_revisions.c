@@ -11,7 +11,6 @@ bool compose_revision_mark(struct api_request *request, const struct resource_pa
                            struct model_object *object)
 {
     const struct bytes body = model_object_body(object);
-    (void)path;
     if (access_is_owner(&request->user) ||
         slice_member(slice_from_member(slice_from_member(body, "metadata"), "labels"),
                      MODEL_LABEL_COMPOSE_REVISION)
@@ -21,6 +20,6 @@ bool compose_revision_mark(struct api_request *request, const struct resource_pa
     json_auto_t *json = model_body_parse(body);
     json_auto_t *mark = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
                                   "shoal.dev/written-by-tenant", "true");
-    (void)json_object_update_recursive(json, mark);
+    json_object_update_recursive(json, mark);
     return grant_reload(request, json, object);
 }

@@ -26,15 +26,15 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
     json_t *labels = field_at(json, JOB_TEMPLATE_LABELS);
     if (field_at(stored, "metadata.labels") == NULL &&
         json_equal(field_at(json, "metadata.labels"), labels))
-        (void)json_object_del(json_object_get(json, "metadata"), "labels");
+        json_object_del(json_object_get(json, "metadata"), "labels");
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         json_t *before = json_object_get(field_at(stored, JOB_TEMPLATE_LABELS), names[i]);
         if (!json_equal(json_object_get(labels, names[i]), shown))
             continue;
         if (before != NULL)
-            (void)json_object_set(labels, names[i], before);
+            json_object_set(labels, names[i], before);
         else
-            (void)json_object_del(labels, names[i]);
+            json_object_del(labels, names[i]);
     }
     return true;
 }

@@ -26,7 +26,7 @@ static json_t *initial_finalizers(const json_t *json)
 {
     json_t *finalizers = model_namespace_finalizers(json);
     if (model_namespace_find_contents(finalizers) == json_array_size(finalizers))
-        (void)json_array_append_new(finalizers, json_string(MODEL_FINALIZER_CONTENTS));
+        json_array_append_new(finalizers, json_string(MODEL_FINALIZER_CONTENTS));
     if (json_array_size(finalizers) > 1)
         return finalizers;
     json_decref(finalizers);

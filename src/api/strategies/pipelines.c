@@ -43,7 +43,7 @@ static void put_owner(json_t *json, json_t *owners)
 {
     json_t *metadata = json_object_get(json, "metadata");
     if (owners != NULL && json_object_get(metadata, "ownerReferences") == NULL)
-        (void)json_object_set(metadata, "ownerReferences", owners);
+        json_object_set(metadata, "ownerReferences", owners);
     json_decref(owners);
 }
 

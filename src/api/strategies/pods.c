@@ -16,7 +16,7 @@ static void remove_assigned_fields(struct write *write, const json_t *stored, js
             continue;
         if (json_equal(given,
                        json_object_get(json_object_get(write_shown(write), "spec"), names[i])))
-            (void)json_object_del(spec, names[i]);
+            json_object_del(spec, names[i]);
     }
 }
 

@@ -195,11 +195,11 @@ static json_t *status_part(const json_t *rule)
     for (size_t i = 0; i < json_array_size(verbs); i++)
         if (access_writes_status(
                 &(struct access_attrs){.verb = text_at(verbs, i), .subresource = "status"}))
-            (void)json_array_append(writes, json_array_get(verbs, i));
+            json_array_append(writes, json_array_get(verbs, i));
     for (size_t i = 0; i < json_array_size(resources); i++) {
         const char *slash = strchr(text_at(resources, i), '/');
         if (slash != NULL && strcmp(slash, "/status") == 0)
-            (void)json_array_append(statuses, json_array_get(resources, i));
+            json_array_append(statuses, json_array_get(resources, i));
     }
     if (json_array_size(statuses) > 0)
         part = json_pack("{s:O, s:O, s:O*, s:O*}", "verbs", writes, "resources", statuses,
@@ -218,10 +218,10 @@ static json_t *custom_part(json_t *rule)
     json_t *custom = json_array(), *part = NULL;
     for (size_t i = 0; i < json_array_size(groups); i++)
         if (model_group_is_custom(text_at(groups, i)))
-            (void)json_array_append(custom, json_array_get(groups, i));
+            json_array_append(custom, json_array_get(groups, i));
     if (json_array_size(custom) > 0) {
         part = json_copy(rule);
-        (void)json_object_set(part, "apiGroups", custom);
+        json_object_set(part, "apiGroups", custom);
     }
     json_decref(custom);
     return part;
@@ -239,8 +239,8 @@ static bool holds_reserved_rules(struct api_request *request, const struct model
         return true;
     json_auto_t *rules = json_array();
     JSON_ARRAY_FOREACH (rule, role->rules) {
-        (void)json_array_append_new(rules, status_part(rule));
-        (void)json_array_append_new(rules, custom_part(rule));
+        json_array_append_new(rules, status_part(rule));
+        json_array_append_new(rules, custom_part(rule));
     }
     return holds_role(request, key, &(struct role){.rules = rules}, "a cluster administrator");
 }
@@ -358,7 +358,7 @@ static bool bindings_allow_role(struct api_request *request, const struct model_
     const enum rules_power power = rules_power_of(rules);
     JSON_ARRAY_FOREACH (role, roles)
         if (!role_has_power(request->api, field_text(role, "metadata.name"), power))
-            (void)json_object_set_new(widened, field_text(role, "metadata.name"), json_true());
+            json_object_set_new(widened, field_text(role, "metadata.name"), json_true());
     if (json_object_size(widened) == 0)
         return true;
     CORE_OBJECTS_FOREACH (stored, request->api->host.core,

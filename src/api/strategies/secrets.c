@@ -30,7 +30,7 @@ static void put(json_t *data, const char *key, const char *text)
 {
     buf_auto_t encoded = BUF_INIT;
     base64_encode(bytes_of_string(text), &encoded);
-    (void)json_object_set_new(data, key, json_string(buf_text(&encoded)));
+    json_object_set_new(data, key, json_string(buf_text(&encoded)));
 }
 
 /* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
@@ -59,7 +59,7 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
     }
     put(data, "token", buf_text(&token));
     put(data, "namespace", namespace_name);
-    (void)json_object_set_new(data, "ca.crt", json_string(buf_text(&authority)));
+    json_object_set_new(data, "ca.crt", json_string(buf_text(&authority)));
     return true;
 }
 
@@ -92,12 +92,12 @@ static bool complete_secret(struct api_request *request, const json_t *before, j
     if (field_text(secret, "data.token")[0] != '\0')
         return true;
     if (json_object_get(secret, "data") == NULL)
-        (void)json_object_set_new(secret, "data", json_object());
+        json_object_set_new(secret, "data", json_object());
     json_t *data = json_object_get(secret, "data");
-    (void)json_object_del(data, "token");
+    json_object_del(data, "token");
     if (field_text(before, "data.token")[0] == '\0')
         return add_token(request, secret, data);
-    (void)json_object_update_missing(data, json_object_get(before, "data"));
+    json_object_update_missing(data, json_object_get(before, "data"));
     return true;
 }
 

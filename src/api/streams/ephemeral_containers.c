@@ -8,6 +8,7 @@
 #include "api/host/exec.h"
 #include "auth/trust.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "pods/pod_defaults.h"
@@ -85,9 +86,9 @@ static json_t *wrap_in_pod(struct api *api, const json_t *pod, const json_t *con
     json_t *spec = json_deep_copy(json_object_get(pod, "spec"));
     json_t *only = json_deep_copy(container);
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-        (void)json_object_del(spec, others[i]);
-    (void)json_object_del(only, "targetContainerName");
-    (void)json_object_set_new(spec, "containers", json_pack("[o]", only));
+        json_object_del(spec, others[i]);
+    json_object_del(only, "targetContainerName");
+    json_object_set_new(spec, "containers", json_pack("[o]", only));
     pod_defaults_remove(api, field_text(pod, "metadata.namespace"), NULL, spec);
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
                      "name", field_text(pod, "metadata.name"), "namespace",
@@ -100,8 +101,8 @@ static void append_container(json_t *pod, json_t *container)
     json_t *spec = json_object_get(pod, "spec");
     json_t *list = json_object_get(spec, "ephemeralContainers");
     list = list != NULL ? json_copy(list) : json_array();
-    (void)json_array_append(list, container);
-    (void)json_object_set_new(spec, "ephemeralContainers", list);
+    json_array_append(list, container);
+    json_object_set_new(spec, "ephemeralContainers", list);
 }
 
 /* Responds with the pod and its new container. `object` is the result of `wrap_in_pod`. */
@@ -124,7 +125,7 @@ static void start(struct api_request *request, const struct wire_assignment *ass
     struct addition *addition =
         request_suspend(request, sizeof(*addition), (struct pending){.release = addition_fini});
     addition->pod = json_incref(pod);
-    (void)snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
+    TEXT_FORMAT(key, "%s/%s", object->key.namespace_name, object->key.name);
     host->exec->add_container(
         host->context, assignment->pod_uid, key,
         (struct bytes){(const uint8_t *)object->canonical, object->size_bytes},

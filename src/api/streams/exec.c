@@ -8,6 +8,7 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "channels.h"
 #include "model/encoding/json_field.h"
 #include "streams.h"
@@ -56,7 +57,7 @@ static void session_pause(void *state, bool paused)
 static json_t *status_of(int exit_code, const struct error *error)
 {
     char code[16];
-    (void)snprintf(code, sizeof(code), "%d", exit_code);
+    TEXT_FORMAT(code, "%d", exit_code);
     if (error != NULL)
         return json_pack("{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
                          present_text(bytes_of_string(error->message)), "reason", "InternalError",

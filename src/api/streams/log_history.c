@@ -28,7 +28,7 @@ struct listing {
 
 static const char *format_node(uint64_t node, char text[static NODE_TEXT_BYTES])
 {
-    (void)snprintf(text, NODE_TEXT_BYTES, "%016" PRIx64, node);
+    snprintf(text, NODE_TEXT_BYTES, "%016" PRIx64, node);
     return text;
 }
 
@@ -38,7 +38,7 @@ static json_t *split_names(const char *names)
 {
     json_t *list = json_array();
     for (const char *end = NULL; (end = strchr(names, ' ')) != NULL; names = end + 1)
-        (void)json_array_append_new(list, json_stringn(names, (size_t)(end - names)));
+        json_array_append_new(list, json_stringn(names, (size_t)(end - names)));
     return list;
 }
 
@@ -51,19 +51,19 @@ static bool add_source(void *context, const struct log_source *source)
     else if (is_archive)
         return true; /* Continue, because the clock may have been set back. */
     if (log_filter_matches(&listing->filter, source))
-        (void)json_array_append_new(
-            json_object_get(listing->page, "items"),
-            json_pack("{s:s, s:s, s:s, s:b, s:I, s:o, s:o}", "pod", source->pod_name, "uid",
-                      source->pod_uid, "archive", source->archive, "removed",
-                      (int)source->is_removed, "startedMs", (json_int_t)source->started_wall_ms,
-                      "containers", split_names(source->containers), "otherContainers",
-                      split_names(source->other_containers)));
+        json_array_append_new(json_object_get(listing->page, "items"),
+                              json_pack("{s:s, s:s, s:s, s:b, s:I, s:o, s:o}", "pod",
+                                        source->pod_name, "uid", source->pod_uid, "archive",
+                                        source->archive, "removed", (int)source->is_removed,
+                                        "startedMs", (json_int_t)source->started_wall_ms,
+                                        "containers", split_names(source->containers),
+                                        "otherContainers", split_names(source->other_containers)));
     /* A pod with a cursor was read from disk. */
     if (is_archive ? listing->archives_count < PAGE_ARCHIVES_MAX
                    : source->cursor == NULL || work_has_budget(listing->api))
         return true;
-    (void)json_object_set_new(listing->page, "continue",
-                              json_string(is_archive ? source->archive : source->cursor));
+    json_object_set_new(listing->page, "continue",
+                        json_string(is_archive ? source->archive : source->cursor));
     return false;
 }
 
@@ -104,7 +104,7 @@ static json_t *local_page(struct api_request *request)
         json_pack("{s:s, s:[]}", "node", format_node(relay_self(request->api), node), "items");
     if (!host->logs->each(host->context, listing.namespace_name, request_query(request, "continue"),
                           add_source, &listing))
-        (void)json_object_del(listing.page, "items");
+        json_object_del(listing.page, "items");
     model_query_fini(&listing.labels);
     return listing.page;
 }
@@ -121,7 +121,7 @@ void logs_history_local(struct api_request *request)
 static void take(void *state, const json_t *page)
 {
     if (json_is_array(json_object_get(page, "items")))
-        (void)json_array_append_new(json_object_get(state, "pages"), json_deep_copy(page));
+        json_array_append_new(json_object_get(state, "pages"), json_deep_copy(page));
 }
 
 static void finish(void *state, struct api_request *request)
@@ -132,8 +132,8 @@ static void finish(void *state, struct api_request *request)
         if (member->status != CORE_MEMBER_LEFT && !member->banned &&
             field_find(json_object_get(state, "pages"), "node", format_node(member->node, node)) ==
                 NULL)
-            (void)json_array_append_new(json_object_get(state, "unavailable"),
-                                        json_stringn((const char *)name.data, name.size_bytes));
+            json_array_append_new(json_object_get(state, "unavailable"),
+                                  json_stringn((const char *)name.data, name.size_bytes));
     }
     respond_json(request, 200, json_incref(state));
 }

@@ -5,6 +5,7 @@
 
 #include "api/log_origin.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -19,10 +20,10 @@ struct log_scope log_scope_of(struct api *api, const char *namespace_name)
     const struct store_object *object = NULL;
     /* A built-in namespace lasts as long as the cluster, whether or not it is stored. */
     if (namespace_is_builtin(namespace_name)) {
-        (void)snprintf(scope.id, sizeof(scope.id), "%s", api->host.cluster_id);
+        TEXT_COPY(scope.id, api->host.cluster_id);
     } else if ((object = lookup_get(api->host.core, &model_kind_namespace, "", namespace_name)) !=
                NULL) {
-        (void)model_uid_format(object->uid, scope.id);
+        model_uid_format(object->uid, scope.id);
         scope.created_wall_ms = object->created_wall_ms;
     }
     return scope;
@@ -47,10 +48,10 @@ static json_t *owners_of(struct api *api, const uint8_t pod_uid[static 16])
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (assignment == NULL || !model_workload_key(assignment->workload_key, &key))
         return keys;
-    (void)json_array_append_new(keys, json_string(model_key_format(&key, text)));
+    json_array_append_new(keys, json_string(model_key_format(&key, text)));
     const struct store_object *workload = core_get(api->host.core, text);
     if (workload != NULL && model_owners_of(workload->body, owners) > 0)
-        (void)json_array_append_new(keys, json_string(owners[0].key));
+        json_array_append_new(keys, json_string(owners[0].key));
     return keys;
 }
 
@@ -68,8 +69,8 @@ void api_log_origin(struct api *api, const char *namespace_name, const uint8_t p
         if (size_bytes + label_bytes > sizeof(text))
             continue;
         size_bytes += label_bytes;
-        (void)json_object_set_new(field_at(json, "metadata.labels"), label->key,
-                                  json_string(label->value));
+        json_object_set_new(field_at(json, "metadata.labels"), label->key,
+                            json_string(label->value));
     }
     size_bytes = json_dumpb(json, text, sizeof(text), JSON_COMPACT);
     if (size_bytes <= sizeof(text))

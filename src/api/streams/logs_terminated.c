@@ -5,6 +5,7 @@
 
 #include "api/host/logs.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "log_origin.h"
 #include "lookup/lookup.h"
@@ -32,7 +33,7 @@ static bool consider(void *context, const struct log_source *source)
         return true;
     /* Look no further if the scope differs. Older archives cannot belong to a newer namespace. */
     if (log_filter_matches(&lookup->filter, source)) {
-        (void)snprintf(lookup->archive, sizeof(lookup->archive), "%s", source->archive);
+        TEXT_COPY(lookup->archive, source->archive);
         lookup->archived_wall_ms = source->archived_wall_ms;
     }
     return false;
@@ -98,7 +99,7 @@ static json_t *local_result(struct api_request *request, const char *namespace_n
                             const char *name)
 {
     char node[20];
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(request->api));
+    TEXT_FORMAT(node, "%016" PRIx64, relay_self(request->api));
     return json_pack("{s:s, s:I}", "node", node, "ended",
                      (json_int_t)look_up(request, namespace_name, name).archived_wall_ms);
 }

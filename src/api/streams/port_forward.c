@@ -117,7 +117,7 @@ static void connect_to(struct forwarded *one, const char *port)
     struct error error = ERROR_INIT;
     long number = strtol(port, NULL, 10);
     if (number < 1 || number > UINT16_MAX)
-        (void)error_set(&error, ERROR_INVALID, "invalid port %.20s", port);
+        error_set(&error, ERROR_INVALID, "invalid port %.20s", port);
     else if (host->dial->open(host->context, one->forwarding->pod_uid, (uint16_t)number, &callbacks,
                               &one->dial, &error) == 0)
         return;

@@ -157,6 +157,5 @@ void evict_handle(struct api_request *request, const struct resource_path *path)
         {WRITE_VALIDATING, check_eviction},
         WRITE_STAGES_END,
     };
-    (void)path;
     write_start(request, stages);
 }

@@ -24,9 +24,9 @@ static bool finalize_namespace(struct write *write)
     json_t *metadata = json_object_get(write->document, "metadata");
     json_t *finalizers = field_at(write->body, "spec.finalizers");
     for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
-        (void)json_object_del(metadata, copied[i]);
-        (void)json_object_set(metadata, copied[i],
-                              json_object_get(json_object_get(write->body, "metadata"), copied[i]));
+        json_object_del(metadata, copied[i]);
+        json_object_set(metadata, copied[i],
+                        json_object_get(json_object_get(write->body, "metadata"), copied[i]));
     }
     model_namespace_set_finalizers(write->document, finalizers == NULL || json_is_null(finalizers)
                                                         ? json_array()
@@ -42,6 +42,5 @@ void namespace_finalize_handle(struct api_request *request, const struct resourc
         {WRITE_REVIEWING, finalize_namespace},
         WRITE_STAGES_END,
     };
-    (void)path;
     write_start(request, stages);
 }

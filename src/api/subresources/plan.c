@@ -31,6 +31,5 @@ void plan_handle(struct api_request *request, const struct resource_path *path)
         {WRITE_VALIDATING, respond_plan},
         WRITE_STAGES_END,
     };
-    (void)path;
     write_start(request, stages);
 }

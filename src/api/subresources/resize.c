@@ -15,8 +15,8 @@ static const char *const resized_fields[] = {"name", "resources", "resizePolicy"
 static void take_members(json_t *to, const json_t *from, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        (void)json_object_del(to, names[i]);
-        (void)json_object_set(to, names[i], json_object_get(from, names[i]));
+        json_object_del(to, names[i]);
+        json_object_set(to, names[i], json_object_get(from, names[i]));
     }
 }
 

@@ -19,10 +19,10 @@ static void set_field(json_t *object, const char *path, json_t *value)
     size_t length = 0;
     for (; path[length = strcspn(path, ".")] == '.'; path += length + 1) {
         if (!json_is_object(json_object_getn(object, path, length)))
-            (void)json_object_setn_new(object, path, length, json_object());
+            json_object_setn_new(object, path, length, json_object());
         object = json_object_getn(object, path, length);
     }
-    (void)json_object_set_new(object, path, value);
+    json_object_set_new(object, path, value);
 }
 
 /* Like `scale_of`, but omits a count of zero, as Kubernetes does. */
@@ -30,7 +30,7 @@ static json_t *present_at(json_t *workload, struct scale_paths paths)
 {
     json_t *scale = scale_of(workload, paths);
     if (field_number(scale, "spec.replicas", 0) == 0)
-        (void)json_object_clear(json_object_get(scale, "spec"));
+        json_object_clear(json_object_get(scale, "spec"));
     return scale;
 }
 
@@ -79,8 +79,8 @@ static json_t *old_scale(const struct write *write)
 static bool mutate_scale(struct write *write)
 {
     admit_complete(write->request, write->body);
-    (void)json_object_set_new(json_object_get(write->body, "metadata"), "name",
-                              json_string(write->path.name));
+    json_object_set_new(json_object_get(write->body, "metadata"), "name",
+                        json_string(write->path.name));
     if (!admit_is_needed(write->request, ADMISSION_MUTATE, "UPDATE"))
         return true;
     json_auto_t *old = old_scale(write),
@@ -96,7 +96,7 @@ static bool mutate_scale(struct write *write)
 static bool review_scale(struct write *write)
 {
     json_auto_t *old = old_scale(write);
-    (void)json_object_del(json_object_get(write->body, "metadata"), "managedFields");
+    json_object_del(json_object_get(write->body, "metadata"), "managedFields");
     write->is_admitted = admit_objects(write, ADMISSION_VALIDATE, &write->body, old);
     return write->is_admitted;
 }
@@ -104,8 +104,8 @@ static bool review_scale(struct write *write)
 static bool respond_custom(struct write *write)
 {
     json_auto_t *object = object_find(write->api, &write->path);
-    (void)json_object_set(json_object_get(write->response, "metadata"), "resourceVersion",
-                          field_at(object, "metadata.resourceVersion"));
+    json_object_set(json_object_get(write->response, "metadata"), "resourceVersion",
+                    field_at(object, "metadata.resourceVersion"));
     respond_json(write->request, 200, json_incref(write->response));
     return true;
 }
@@ -150,10 +150,9 @@ static bool scale_workload(struct write *write)
     }
     set_replicas(write, json_integer(json_integer_value(replicas)));
     if (write->path.kind->custom == NULL) /* This count is the user's choice, even if it is 0. */
-        (void)json_object_del(json_object_get(metadata, "annotations"),
-                              MODEL_ANNOTATION_IDLE_REPLICAS);
+        json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_IDLE_REPLICAS);
     if (version[0] != '\0')
-        (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
+        json_object_set_new(metadata, "resourceVersion", json_string(version));
     write->document = json_incref(write->current);
     return write_document(write);
 }

@@ -94,8 +94,8 @@ static json_t *merge_config(struct write *write, json_t *base)
     json_t *metadata = json_object_get(base, "metadata");
     json_t *managers = field_at(write->status.stored, "metadata.managedFields");
     author_init(write->request, &write->path, &author);
-    (void)json_object_set_new(metadata, "managedFields",
-                              managers != NULL ? json_incref(managers) : json_array());
+    json_object_set_new(metadata, "managedFields",
+                        managers != NULL ? json_incref(managers) : json_array());
     json_t *merged = model_apply_merge(base, write->status.config, &kind, &author.writer);
     if (converter_succeeded(&author.converter))
         return merged;
@@ -110,7 +110,7 @@ static bool read_document(struct write *write)
     if (request->method == HTTP1_PUT)
         return write_keep(&write->body, body_document(request));
     (void)write_keep(&write->body, model_json_copy(write->current));
-    (void)json_object_set_new(write->body, "status", model_json_copy(write->status.shown));
+    json_object_set_new(write->body, "status", model_json_copy(write->status.shown));
     if (!write_is_apply(request))
         return write_accepts_patch_type(request) && write_patch(request, &write->body, schema);
     return write_keep(&write->status.config, apply_read_config(request, schema)) &&
@@ -131,9 +131,9 @@ static void restore_labels(const struct write *write)
     json_t *labels = field_at(write->current, "metadata.labels");
     json_t *metadata = json_object_get(write->draft, "metadata");
     if (labels != NULL)
-        (void)json_object_set(metadata, "labels", labels);
+        json_object_set(metadata, "labels", labels);
     else
-        (void)json_object_del(metadata, "labels");
+        json_object_del(metadata, "labels");
 }
 
 static bool check_identity(struct write *write)
@@ -180,7 +180,7 @@ static bool check_status(struct write *write)
     /* Clients send back the fields that only Shoal has, such as status.shoal. */
     JSON_OBJECT_FOREACH (name, value, json_object_get(write->current, "status")) {
         if (json_object_get(write->status.shown, name) == NULL && !json_is_null(value))
-            (void)json_object_del(status, name);
+            json_object_del(status, name);
     }
     const struct model_custom_write custom = {write->path.kind->custom, write->draft,
                                               write->current, unknown, write_skips_schema(request)};
@@ -216,10 +216,10 @@ static bool is_replaced(const struct write *write, const char *name)
 static void keep_written(struct write *write)
 {
     json_auto_t *both = json_copy(write->status.shown);
-    (void)json_object_update(both, write->status.written);
+    json_object_update(both, write->status.written);
     JSON_OBJECT_FOREACH (name, value, both) {
         if (is_replaced(write, name))
-            (void)json_object_set(write->status.next, "written", write->status.written);
+            json_object_set(write->status.next, "written", write->status.written);
     }
 }
 
@@ -238,10 +238,10 @@ static json_t *managed_form(const struct write *write, json_t *metadata, json_t 
                          status);
     json_t *object = json_copy(write->current);
     json_t *own = json_copy(json_object_get(object, "metadata"));
-    (void)json_object_del(own, "managedFields");
-    (void)json_object_update(own, metadata);
-    (void)json_object_set_new(object, "metadata", own);
-    (void)json_object_set(object, "status", status);
+    json_object_del(own, "managedFields");
+    json_object_update(own, metadata);
+    json_object_set_new(object, "metadata", own);
+    json_object_set(object, "status", status);
     return object;
 }
 
@@ -263,7 +263,7 @@ static bool record_managers(const struct write *write, json_t *status, json_t *b
                       : NULL};
     bool resolved = managers_compute(write->request, &write->path, &managed, &managers);
     if (managers != NULL)
-        (void)json_object_set_new(body, "metadata", json_pack("{s:o}", "managedFields", managers));
+        json_object_set_new(body, "metadata", json_pack("{s:o}", "managedFields", managers));
     json_decref(managed.config);
     json_decref(managed.after);
     json_decref(managed.live);
@@ -297,9 +297,9 @@ static bool convert_next(struct write *write)
     json_auto_t *object = managed_form(write, NULL, write->status.written);
     const bool is_converted = conversion_require(write->request, storage, &object);
     json_t *status = json_object_get(object, "status");
-    (void)json_object_set_new(write->status.next, "apiVersion", json_string(storage->api_version));
-    (void)json_object_set_new(write->status.next, "status",
-                              json_is_object(status) ? json_incref(status) : json_object());
+    json_object_set_new(write->status.next, "apiVersion", json_string(storage->api_version));
+    json_object_set_new(write->status.next, "status",
+                        json_is_object(status) ? json_incref(status) : json_object());
     return is_converted;
 }
 
@@ -350,9 +350,9 @@ static void copy_metadata(const json_t *from, json_t *to)
     json_t *metadata = json_object_get(to, "metadata");
     for (size_t i = 0; i < WRITABLE_METADATA_COUNT; i++)
         if (metadata_field(from, i) != NULL)
-            (void)json_object_set(metadata, writable_metadata[i], metadata_field(from, i));
+            json_object_set(metadata, writable_metadata[i], metadata_field(from, i));
         else
-            (void)json_object_del(metadata, writable_metadata[i]);
+            json_object_del(metadata, writable_metadata[i]);
 }
 
 /* Returns true if the request changes labels or annotations. They select pods, configure Ingresses
@@ -399,7 +399,7 @@ static bool write_object_first(struct write *write, bool with_metadata)
         copy_metadata(write->draft, write->document);
     /* If the object changes meanwhile, the write reads it again and checks its own preconditions.
      */
-    (void)json_object_del(json_object_get(write->document, "metadata"), "resourceVersion");
+    json_object_del(json_object_get(write->document, "metadata"), "resourceVersion");
     computed_fields_remove(write->api, &write->path, write->document);
     write->core_request.verb = CORE_REPLACE;
     write->respond = read_status_again;
@@ -431,7 +431,7 @@ static bool respond_written(struct write *write)
     if (request->subject.kind->is_custom) /* Its labels and annotations may have been converted. */
         copy_metadata(response, object);
     if (strcmp(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")) == 0)
-        (void)json_object_set(response, "metadata", json_object_get(object, "metadata"));
+        json_object_set(response, "metadata", json_object_get(object, "metadata"));
     changes_served(request, request->subject.kind, (struct presented){.tree = response});
     respond_json(request, 200, response);
     return true;
@@ -459,7 +459,7 @@ static json_t *result_of(const struct write *write, bool with_metadata)
 {
     json_t *result = model_json_copy(write->current);
     if (!lacks_status(write) || changes_status(write))
-        (void)json_object_set(result, "status", write->status.written);
+        json_object_set(result, "status", write->status.written);
     if (with_metadata)
         copy_metadata(write->draft, result);
     return result;

@@ -53,7 +53,7 @@ static bool bind_pod(struct api_request *request, const struct resource_path *pa
     const char *own = field_text(pod, "metadata.uid");
     bool same = pod != NULL && (uid[0] == '\0' || strcmp(uid, own) == 0);
     if (same)
-        (void)json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
+        json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
     else if (pod == NULL)
         respond_not_found(request, &model_kind_pod, name);
     else
@@ -68,10 +68,9 @@ static json_t *present_request(const struct token_claims *claims, json_t *reques
 {
     json_t *spec = json_is_object(requested) ? json_copy(requested) : json_object();
     if (claims->audiences == NULL)
-        (void)json_object_set_new(spec, "audiences", json_pack("[s]", TOKEN_ISSUER));
-    (void)json_object_set_new(
-        spec, "expirationSeconds",
-        json_integer((json_int_t)(claims->expires_wall_s - claims->issued_wall_s)));
+        json_object_set_new(spec, "audiences", json_pack("[s]", TOKEN_ISSUER));
+    json_object_set_new(spec, "expirationSeconds",
+                        json_integer((json_int_t)(claims->expires_wall_s - claims->issued_wall_s)));
     return json_pack("{s:s, s:s, s:{s:s, s:s, s:s, s:o}, s:o, s:{s:s, s:o}}", "kind",
                      "TokenRequest", "apiVersion", "authentication.k8s.io/v1", "metadata", "name",
                      claims->account, "namespace", claims->namespace_name, "uid",
@@ -129,11 +128,11 @@ static bool read_token_request(struct write *write)
     if (!write_keep(&write->body, body_document(request)))
         return false;
     admit_complete(request, write->body);
-    (void)json_object_set_new(write->body, "status", json_pack("{s:s}", "token", ""));
+    json_object_set_new(write->body, "status", json_pack("{s:s}", "token", ""));
     (void)managed_response(request, json_object_get(write->body, "spec"), write->body);
     if (field_at(write->body, "metadata.name") != NULL)
-        (void)json_object_set(json_object_get(write->body, "metadata"), "name",
-                              field_at(write->current, "metadata.name"));
+        json_object_set(json_object_get(write->body, "metadata"), "name",
+                        field_at(write->current, "metadata.name"));
     return true;
 }
 
@@ -145,11 +144,11 @@ static bool mutate_token_request(struct write *write)
 /* As in Kubernetes, a TokenRequest gets the identity of its account between the two phases. */
 static bool grant_token_request(struct write *write)
 {
-    (void)json_object_update_new(
-        json_object_get(write->body, "metadata"),
-        json_pack("{s:O*, s:O*, s:o}", "name", field_at(write->current, "metadata.name"), "uid",
-                  field_at(write->current, "metadata.uid"), "creationTimestamp",
-                  present_time(write->request->arrived_wall_ms)));
+    json_object_update_new(json_object_get(write->body, "metadata"),
+                           json_pack("{s:O*, s:O*, s:o}", "name",
+                                     field_at(write->current, "metadata.name"), "uid",
+                                     field_at(write->current, "metadata.uid"), "creationTimestamp",
+                                     present_time(write->request->arrived_wall_ms)));
     if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL))
         return false;
     trust_note_usage(write->request, write->path.namespace_name, USED_BY_TOKENS);
@@ -167,6 +166,5 @@ void serviceaccounts_token_handle(struct api_request *request, const struct reso
         {WRITE_REVIEWING, grant_token_request},
         WRITE_STAGES_END,
     };
-    (void)path;
     write_start(request, stages);
 }

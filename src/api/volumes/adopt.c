@@ -11,6 +11,7 @@
 #include "api/adopt.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "bindings.h"
 #include "effect/volume_request.h"
 #include "lookup/lookup.h"
@@ -60,7 +61,7 @@ static void on_bound(void *user, enum error_code code, const char *message, stru
     struct adoption *adoption = user;
     struct error error = ERROR_INIT;
     if (code != ERROR_NONE)
-        (void)error_set(
+        error_set(
             &error, code,
             "%s. The volume was kept and is now named %s; see `shoal volume list -A` and try again",
             message, adoption->assignment.name);
@@ -150,7 +151,7 @@ static void adopt_local(struct api_request *request)
         .discard = strcmp(query(request, "discard"), "true") == 0};
     struct model_key key;
     struct model_binding binding;
-    (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(request, "volume"));
+    TEXT_COPY(wanted.volume, query(request, "volume"));
     const struct store_object *pvc =
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
                       query(request, "claim"))

@@ -10,6 +10,7 @@
 #include "move.h"
 
 #include "api/host/volumes.h"
+#include "base/text.h"
 #include "bindings.h"
 #include "lookup/lookup.h"
 #include "model/kube/shoal.h"
@@ -60,7 +61,7 @@ static void add_companion(void *context, const char *pvc_key)
 {
     struct model_key key;
     if (model_key_parse(pvc_key, &key))
-        (void)json_object_set_new(context, key.name, json_true());
+        json_object_set_new(context, key.name, json_true());
 }
 
 static json_t *describe_check(const struct move *move,
@@ -161,7 +162,7 @@ static void submit_move(struct api_request *request, struct volume_request wante
         request_suspend(request, sizeof(*move), (struct pending){.release = abandon});
     *move = (struct move){.request = request, .wanted = wanted};
     move->wanted.ticket = ++api->request_seed;
-    (void)snprintf(move->pvc, sizeof(move->pvc), "%s", pvc.key);
+    TEXT_COPY(move->pvc, pvc.key);
     if (copies(move)) {
         request->pending.due = on_progress;
         request->pending.due_boot_ms = api_now(api).boot_ms + PROGRESS_MS;

@@ -27,18 +27,17 @@ static void add_replica(struct api *api, const struct model_binding *binding,
                              "surplus", !model_replication_lists(plan, replica.node), "error",
                              replica.error[0] != '\0' ? replica.error : NULL);
     if (replica.instant_wall_ms != 0)
-        (void)json_object_set_new(item, "instantMs",
-                                  json_integer((json_int_t)replica.instant_wall_ms));
+        json_object_set_new(item, "instantMs", json_integer((json_int_t)replica.instant_wall_ms));
     /* After a move, an adoption or a failover, the plan is briefly that of the previous binding. */
     if (replica.idle_id != 0 && replica.idle_id == plan->idle_id && plan->node == binding->node &&
         plan->epoch == binding->epoch)
-        (void)json_object_set_new(item, "complete", json_true());
+        json_object_set_new(item, "complete", json_true());
     if (replica.instant_wall_ms != 0 && model_binding_has_replaced(binding, replica.epoch))
-        (void)json_object_set_new(item, "replaced", json_true());
+        json_object_set_new(item, "replaced", json_true());
     if (replica.withheld[0] != '\0')
-        (void)json_object_set_new(item, "withheld", json_string(replica.withheld));
+        json_object_set_new(item, "withheld", json_string(replica.withheld));
     field_set_time(item, "time", replica.instant_wall_ms);
-    (void)json_array_append_new(items, item);
+    json_array_append_new(items, item);
 }
 
 static json_t *list_replicas(struct api *api, const struct store_object *pvc,
@@ -74,7 +73,7 @@ static json_t *present_last_failover(struct api *api, const struct store_object 
     if (!find_last_failover(api, pvc, &replica))
         return NULL;
     json_t *json = model_failover_encode(&replica.failover);
-    (void)json_object_set_new(json, "node", json_string(replica.node_name));
+    json_object_set_new(json, "node", json_string(replica.node_name));
     field_set_time(json, "time", replica.failover.wall_ms);
     return json;
 }

@@ -37,7 +37,7 @@ static void take(void *state, const json_t *response)
 {
     const json_t *items = json_object_get(response, "items");
     if (json_is_array(items))
-        (void)json_object_set_new(state, "items", json_deep_copy(items));
+        json_object_set_new(state, "items", json_deep_copy(items));
 }
 
 static void finish(void *state, struct api_request *request)

@@ -48,9 +48,8 @@ static void note_pvc(struct search *search, const struct store_object *pvc)
     bool is_here = binding.node == search->node || binding.moving_to == search->node;
     if (!is_here && !has_needed_replica(search, pvc->key, &binding))
         return;
-    (void)json_object_set_new(
-        search->found, binding.volume,
-        json_sprintf("persistentvolumeclaim %s/%s", key.namespace_name, key.name));
+    json_object_set_new(search->found, binding.volume,
+                        json_sprintf("persistentvolumeclaim %s/%s", key.namespace_name, key.name));
     search->bound_count += is_here;
     search->replicas_count += !is_here;
     search->replicated_count += is_here &&
@@ -67,11 +66,11 @@ static void note_volume(struct search *search, const json_t *volume)
     if (json_object_get(search->found, name) != NULL || strcmp(state, "Moved") == 0 ||
         strcmp(state, "Deleted") == 0)
         return;
-    (void)json_object_set_new(search->found, name,
-                              model_key_parse(field_text(volume, "claim"), &key)
-                                  ? json_sprintf("unbound volume %s (formerly of %s/%s)", name,
-                                                 key.namespace_name, key.name)
-                                  : json_sprintf("unbound volume %s", name));
+    json_object_set_new(search->found, name,
+                        model_key_parse(field_text(volume, "claim"), &key)
+                            ? json_sprintf("unbound volume %s (formerly of %s/%s)", name,
+                                           key.namespace_name, key.name)
+                            : json_sprintf("unbound volume %s", name));
 }
 
 static void explain(const struct search *search, const json_t *volumes, struct buf *why)
@@ -109,7 +108,7 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
     JSON_ARRAY_FOREACH (item, present)
         note_volume(&search, item);
     JSON_OBJECT_FOREACH (name, description, search.found)
-        (void)json_array_append(volumes, description);
+        json_array_append(volumes, description);
     if (json_array_size(volumes) > 0)
         explain(&search, volumes, why);
     json_decref(search.found);
@@ -162,7 +161,7 @@ static void note_removed_pvc(struct removal_search *search, const struct store_o
         sentence = json_sprintf("node %s has a replica of persistentvolumeclaim %s/%s, whose own "
                                 "node is down too",
                                 search->name, key.namespace_name, key.name);
-    (void)json_object_set_new(search->common.found, binding.volume, sentence);
+    json_object_set_new(search->common.found, binding.volume, sentence);
 }
 
 /* Returns the node that a provisioned PersistentVolume's affinity names, or "". */
@@ -183,7 +182,7 @@ static void note_retained(struct removal_search *search, const struct store_obje
     if (json_object_get(search->common.found, name) == NULL &&
         volume->spec->persistent_volume_reclaim_policy == KUBE_RECLAIM_RETAIN &&
         strcmp(provisioned_node(volume), search->name) == 0)
-        (void)json_object_set_new(
+        json_object_set_new(
             search->common.found, name,
             json_sprintf("node %s has the only copy of the retained persistentvolume %s",
                          search->name, name));
@@ -193,7 +192,7 @@ static void note_pinned(struct removal_search *search, const struct store_object
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
     if (model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name) == search->common.node)
-        (void)json_object_set_new(
+        json_object_set_new(
             search->common.found, pv->key,
             json_sprintf(
                 "node %s may still have persistentvolume %s mounted; the removal lets another node "
@@ -219,12 +218,12 @@ json_t *stranded_by_removal(struct api *api, uint64_t node)
         note_retained(&search, object);
     JSON_OBJECT_FOREACH (volume, sentence, search.common.found) {
         if (json_is_string(sentence) && count++ < DESCRIBED_MAX)
-            (void)json_array_append(sentences, sentence);
+            json_array_append(sentences, sentence);
     }
     if (count > DESCRIBED_MAX)
-        (void)json_array_append_new(sentences,
-                                    json_sprintf("the removal of node %s affects %zu more volumes",
-                                                 search.name, count - DESCRIBED_MAX));
+        json_array_append_new(sentences,
+                              json_sprintf("the removal of node %s affects %zu more volumes",
+                                           search.name, count - DESCRIBED_MAX));
     json_decref(search.common.found);
     return sentences;
 }

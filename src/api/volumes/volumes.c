@@ -31,7 +31,7 @@ static void remove_protection(json_t *json, const char *finalizer)
     for (size_t i = json_array_size(list); i-- > 0;)
         if (json_is_string(json_array_get(list, i)) &&
             strcmp(json_text(json_array_get(list, i)), finalizer) == 0) {
-            (void)json_array_remove(list, i);
+            json_array_remove(list, i);
             return;
         }
 }
@@ -40,9 +40,9 @@ static void add_protection(json_t *json, const char *finalizer)
 {
     json_t *metadata = json_object_get(json, "metadata");
     if (json_object_get(metadata, "finalizers") == NULL)
-        (void)json_object_set_new(metadata, "finalizers", json_array());
+        json_object_set_new(metadata, "finalizers", json_array());
     remove_protection(json, finalizer); /* Never list it twice. */
-    (void)json_array_append_new(json_object_get(metadata, "finalizers"), json_string(finalizer));
+    json_array_append_new(json_object_get(metadata, "finalizers"), json_string(finalizer));
 }
 
 /* Gives a field of the spec its stored value, or removes it if it has none. */
@@ -50,9 +50,9 @@ static void restore_stored(json_t *json, const json_t *stored, const char *field
 {
     json_t *value = json_object_get(json_object_get(stored, "spec"), field);
     if (value != NULL)
-        (void)json_object_set(json_object_get(json, "spec"), field, value);
+        json_object_set(json_object_get(json, "spec"), field, value);
     else
-        (void)json_object_del(json_object_get(json, "spec"), field);
+        json_object_del(json_object_get(json, "spec"), field);
 }
 
 /* ---- The built-in class, which objects do not store (docs/adr/0193) */
@@ -67,7 +67,7 @@ static void hide_class(json_t *json, const json_t *stored)
 {
     if (stored != NULL && model_claim_lacks_class(stored) &&
         strcmp(field_text(json, "spec.storageClassName"), MODEL_CLASS_BUILTIN) == 0)
-        (void)json_object_del(json_object_get(json, "spec"), "storageClassName");
+        json_object_del(json_object_get(json, "spec"), "storageClassName");
 }
 
 /* A new PVC without a class gets the default one. A manifest that is applied again keeps it. */
@@ -269,7 +269,7 @@ json_t *pvc_status(struct api *api, const struct store_object *object)
     const struct kube_persistent_volume *volume = read_volume(api, name);
     json_t *placement = placement_status(api, object);
     if (model_volume_is_external(volume))
-        (void)json_object_set_new(placement, "driver", json_string(volume->spec->csi->driver));
+        json_object_set_new(placement, "driver", json_string(volume->spec->csi->driver));
     return json_pack(
         "{s:s, s:o*, s:{s:s*}, s:s*, s:o}", "phase", "Bound", "accessModes",
         model_access_modes_encode(is_user_defined(volume) ? volume->spec->access_modes
@@ -365,7 +365,7 @@ static void keep_pin(struct api_request *request, json_t *json, const json_t *st
     if (pin != NULL)
         model_annotate(json, MODEL_ANNOTATION_PINNED_NODE, json_incref(pin));
     else
-        (void)json_object_del(annotations, MODEL_ANNOTATION_PINNED_NODE);
+        json_object_del(annotations, MODEL_ANNOTATION_PINNED_NODE);
 }
 
 /* Removes the values that `volume_enrich` added, if the client only sent them back. */

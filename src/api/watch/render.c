@@ -17,8 +17,8 @@
 
 static void set_revision(json_t *item, uint64_t revision)
 {
-    (void)json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
-                              revision_json(revision));
+    json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
+                        revision_json(revision));
 }
 
 /* Gives `item` the labels in `attributes`, unless those are unknown. */
@@ -29,9 +29,9 @@ static void restore_labels(json_t *item, struct bytes attributes)
         return;
     json_auto_t *labels = model_attributes_labels(attributes);
     if (json_object_size(labels) > 0)
-        (void)json_object_set(metadata, "labels", labels);
+        json_object_set(metadata, "labels", labels);
     else
-        (void)json_object_del(metadata, "labels");
+        json_object_del(metadata, "labels");
 }
 
 /* Returns `item` with metadata of its own, because a kind may share its objects. Takes ownership of
@@ -40,7 +40,7 @@ static json_t *unshare(json_t *item)
 {
     json_t *copy = json_copy(item);
     if (copy != NULL)
-        (void)json_object_set_new(copy, "metadata", json_copy(json_object_get(item, "metadata")));
+        json_object_set_new(copy, "metadata", json_copy(json_object_get(item, "metadata")));
     json_decref(item);
     return copy;
 }
@@ -96,7 +96,7 @@ static json_t *change_last_state(struct api *api, const struct resource_path *pa
                          revision_json(api_now(api).wall_ms << 16));
     json_t *metadata = json_object_get(json, "metadata");
     if (path->namespace_name[0] != '\0')
-        (void)json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
+        json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
     return json;
 }
 
@@ -247,8 +247,7 @@ static void append_last_state(const struct rendering *rendering, enum change_typ
     /* Clients take a pod without this field for one that has only left their selector. */
     if (type == CHANGE_DELETED && rendering->report->kind->standalone &&
         json_object_get(metadata, "deletionTimestamp") == NULL)
-        (void)json_object_set_new(metadata, "deletionTimestamp",
-                                  present_time(rendering->now.wall_ms));
+        json_object_set_new(metadata, "deletionTimestamp", present_time(rendering->now.wall_ms));
     append(rendering, type, last);
     json_decref(last);
 }

@@ -9,6 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "changes/notes.h"
 #include "flush.h"
 
@@ -125,7 +126,7 @@ static bool restore(struct slice *slice)
                            (struct presented){.tree = render_object(slice->api, kind, change)}))
             return false;
         /* A continue token needs a distinct cursor for each item. These follow all keys. */
-        (void)snprintf(cursor->after, sizeof(cursor->after), "~%" PRIu64, change->position);
+        TEXT_FORMAT(cursor->after, "~%" PRIu64, change->position);
     }
     return true;
 }
@@ -181,7 +182,7 @@ static const struct logged_object *next_unverified(const struct slice *slice)
 {
     char above[MODEL_KEY_TEXT_BYTES_MAX + 1];
     const char *verified = slice->snapshot->verified;
-    (void)snprintf(above, sizeof(above), "%s\x01", verified);
+    TEXT_FORMAT(above, "%s\x01", verified);
     const struct logged_object *object =
         change_log_object_from(slice->api->change_log, slice->path->kind->kind,
                                verified[0] != '\0' ? above : slice->prefix);
@@ -202,7 +203,7 @@ static bool verify(struct slice *slice)
          (object = next_unverified(slice)) != NULL;
          count++) {
         const bool fits = fits_log(slice, object);
-        (void)snprintf(snapshot->verified, sizeof(snapshot->verified), "%s", object->key);
+        TEXT_COPY(snapshot->verified, object->key);
         if (!fits)
             reconcile(slice, snapshot->verified);
         if ((!fits || count % VERIFIED_PER_LOOK == 0) && !work_has_budget(slice->api))

@@ -216,7 +216,7 @@ static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
         struct model_object job;
         struct model_issues issues;
         if (model_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
-            (void)model_key_format(&job.key, key);
+            model_key_format(&job.key, key);
             allowed = is_same ? admission_allows(request, key, &job)
                               : admission_allows_usage(request, key, &job);
             model_object_fini(&job);

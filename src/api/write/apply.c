@@ -67,7 +67,7 @@ bool apply_merge(struct write *write)
     json_t *merged = model_apply_merge(write->live, write->config, path->kind, &author.writer);
     (void)write_keep(&write->document, merged);
     if (write->live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
-        (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
+        json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
     require_majority_if_irreversible(write, merged);
     return converter_succeeded(&author.converter) && write_document(write);
 }

@@ -52,7 +52,7 @@ static bool set_authors(struct write *write, struct bytes body, const char *auth
     if (authors[0] != '\0')
         model_annotate(json, MODEL_ANNOTATION_AUTHORS, json_string(authors));
     else
-        (void)json_object_del(annotations, MODEL_ANNOTATION_AUTHORS);
+        json_object_del(annotations, MODEL_ANNOTATION_AUTHORS);
     return grant_reload(write->request, json, &write->object);
 }
 

@@ -34,7 +34,7 @@ bool custom_live(struct api_request *request, const struct resource_path *path, 
     (void)write_keep(stored, model_json_copy(*stored));
     json_t *current = model_json_copy(request->write->converted);
     if (path->kind->custom->has_status)
-        (void)json_object_del(current, "status");
+        json_object_del(current, "status");
     /* An apply would attribute a new default to the original applier, and conflict with it. */
     if (write_is_apply(request) && !conversion_is_needed(path->kind, *stored)) {
         model_custom_prune(path->kind->custom, *stored);
@@ -43,7 +43,7 @@ bool custom_live(struct api_request *request, const struct resource_path *path, 
         return true;
     }
     conversion_copy_metadata(current, json_object_get(*stored, "metadata"));
-    (void)json_object_set(current, "metadata", json_object_get(*stored, "metadata"));
+    json_object_set(current, "metadata", json_object_get(*stored, "metadata"));
     json_decref(*stored);
     *stored = current;
     return true;
@@ -67,7 +67,6 @@ int custom_load(struct api_request *request, const struct resource_path *path, j
                 enum model_unknown unknown, struct model_object *ret_object,
                 struct model_issues *ret_issues)
 {
-
     const struct model_custom_write write = {definitions_load(request->api, path->kind), json,
                                              request->write->converted, unknown,
                                              write_skips_schema(request)};
@@ -79,8 +78,8 @@ static bool differs_outside_metadata(json_t *a, json_t *b)
 {
     json_t *parts[] = {json_copy(a), json_copy(b)};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        (void)json_object_del(parts[i], "metadata");
-        (void)json_object_del(parts[i], "shoal");
+        json_object_del(parts[i], "metadata");
+        json_object_del(parts[i], "shoal");
     }
     const bool differs = !json_equal(parts[0], parts[1]);
     json_decref(parts[0]);
@@ -104,11 +103,10 @@ static void add_records(struct api *api, const struct resource_path *path, const
     const json_int_t changes_count = (json_integer_value(before) & INT32_MAX) + has_changed;
     const struct stored_status status = custom_status_of(api, &current);
     if (changes_count > 0)
-        (void)json_object_set_new(json_object_get(body, "shoal"), "changes",
-                                  json_integer(changes_count));
+        json_object_set_new(json_object_get(body, "shoal"), "changes", json_integer(changes_count));
     if (status.counts && path->kind->custom->has_status &&
         strcmp(status.api_version, definition->model.storage->api_version) == 0)
-        (void)json_object_del(body, "status");
+        json_object_del(body, "status");
     else if (status.hlc != 0)
         model_custom_supersede_status(status.hlc, body);
 }
@@ -136,7 +134,7 @@ bool custom_store(struct api_request *request, const struct resource_path *path,
         return true;
     json_auto_t *body = model_stored_parse(object->canonical, object->size_bytes);
     if (path->kind->custom->has_status)
-        (void)json_object_set(body, "status", json_object_get(old, "status"));
+        json_object_set(body, "status", json_object_get(old, "status"));
     const bool has_changed = old != NULL && differs_outside_metadata(old, body);
     bool is_ready =
         conversion_require(request, &path->kind->custom->definition->storage->info, &body);

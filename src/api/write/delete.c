@@ -180,12 +180,11 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
     int64_t generation = field_number(metadata, "generation", 0);
     field_set_time(metadata, "deletionTimestamp", api_now(api).wall_ms + (uint64_t)grace_s * 1000);
     if (kind->defines_namespace)
-        (void)json_object_set_new(json_object_get(object, "status"), "phase",
-                                  json_string("Terminating"));
+        json_object_set_new(json_object_get(object, "status"), "phase", json_string("Terminating"));
     else
-        (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(grace_s));
+        json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(grace_s));
     if (generation > 0)
-        (void)json_object_set_new(metadata, "generation", json_integer(generation + 1));
+        json_object_set_new(metadata, "generation", json_integer(generation + 1));
 }
 
 static bool read_deletion(struct write *write)

@@ -77,7 +77,6 @@ static void add_to_batch(void *state, unsigned tag, json_t *item, bool matches)
     struct collection *collection = state;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    (void)tag;
     collection->queued_count--;
     if (matches && model_key_of(&key, collection->path.kind, field_text(item, "metadata.namespace"),
                                 field_text(item, "metadata.name"))) {
@@ -156,13 +155,12 @@ static void end_item(struct collection *collection)
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     const struct api_request *request = request_resume(user);
-    (void)object;
     if (request == NULL)
         return;
     struct collection *collection = request->pending.state;
     /* Another client may have deleted the object. */
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
-        (void)error_set(&collection->error, code, "%s", message);
+        error_set(&collection->error, code, "%s", message);
     end_item(collection);
 }
 

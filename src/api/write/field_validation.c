@@ -58,9 +58,9 @@ static void report(struct api_request *request, bool fails, const char *problem,
     if (fails) {
         buf_printf(&findings->list, "%s%s", findings->list.size_bytes > 0 ? ", " : "",
                    buf_text(&text));
-        (void)json_array_append_new(findings->causes,
-                                    json_pack("{s:s, s:s, s:s}", "reason", "FieldValueInvalid",
-                                              "message", message, "field", path));
+        json_array_append_new(findings->causes,
+                              json_pack("{s:s, s:s, s:s}", "reason", "FieldValueInvalid", "message",
+                                        message, "field", path));
     } else {
         respond_warning(request, buf_text(&text));
     }

@@ -35,8 +35,7 @@ static bool restoring_is_allowed(struct api_request *request, const char *key,
     json_auto_t *json = model_body_parse(model_object_body(deployment));
     json_auto_t *old = model_body_parse(revision->body);
     struct buf warnings = request->response.headers, text = BUF_INIT;
-    (void)json_object_set_new(json_object_get(json, "spec"), "template",
-                              model_revision_template(old));
+    json_object_set_new(json_object_get(json, "spec"), "template", model_revision_template(old));
     restored.canonical = model_dump_generated(json, &restored.size_bytes);
     request->response.headers = BUF_INIT;
     buf_printf(&text,

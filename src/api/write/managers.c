@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -27,19 +28,18 @@ void author_init(struct api_request *request, const struct resource_path *path,
         manager = "unknown";
         length = strlen(manager);
     }
-    (void)snprintf(author->manager, sizeof(author->manager), "%.*s",
-                   (int)(length < MODEL_MANAGER_CHARS_MAX ? length : MODEL_MANAGER_CHARS_MAX),
-                   manager);
+    TEXT_FORMAT(author->manager, "%.*s",
+                (int)(length < MODEL_MANAGER_CHARS_MAX ? length : MODEL_MANAGER_CHARS_MAX),
+                manager);
     /* The name may contain any bytes, and truncation may split a character, but JSON requires
      * UTF-8. */
     json_auto_t *valid = present_text(bytes_of_string(author->manager));
-    (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
+    TEXT_COPY(author->manager, json_text(valid));
     json_auto_t *time = present_time(api_now(request->api).wall_ms);
     const char *subresource = path->subresource != NULL ? path->subresource : "";
     const struct model_legacy_version *old_version = view_old_version(request, path->kind);
     /* Kubernetes records no time for the scale subresource. */
-    (void)snprintf(author->time, sizeof(author->time), "%s",
-                   strcmp(subresource, "scale") != 0 ? json_text(time) : "");
+    TEXT_COPY(author->time, strcmp(subresource, "scale") != 0 ? json_text(time) : "");
     author->writer = (struct model_writer){
         .manager = author->manager,
         .api_version = old_version != NULL ? old_version->api_version : path->kind->api_version,
@@ -92,10 +92,9 @@ static void add_conflict(void *context, const json_t *entry, const char *path)
         buf_printf(&manager, " with subresource \"%s\"", field_text(entry, "subresource"));
     if (strcmp(field_text(entry, "operation"), "Update") == 0)
         buf_printf(&manager, " using %s", field_text(entry, "apiVersion"));
-    (void)json_array_append_new(conflicts->causes,
-                                json_pack("{s:s, s:s+, s:s}", "reason", "FieldManagerConflict",
-                                          "message", "conflict with ", buf_text(&manager), "field",
-                                          path));
+    json_array_append_new(conflicts->causes,
+                          json_pack("{s:s, s:s+, s:s}", "reason", "FieldManagerConflict", "message",
+                                    "conflict with ", buf_text(&manager), "field", path));
     if (entry != conflicts->entry)
         buf_printf(&conflicts->list, "%sconflicts with %s:", conflicts->entry != NULL ? "\n" : "",
                    buf_text(&manager));
@@ -210,7 +209,7 @@ json_t *managed_response(struct api_request *request, json_t *spec, json_t *resp
            *managed = NULL;
     (void)managers_compute(request, &path,
                            &(struct model_managed_write){.kind = &kind, .after = after}, &managed);
-    (void)json_object_set_new(json_object_get(response, "metadata"), "managedFields", managed);
+    json_object_set_new(json_object_get(response, "metadata"), "managedFields", managed);
     json_decref(after);
     return response;
 }
@@ -242,10 +241,10 @@ static json_t *scale_managers(const struct model_kind_info *kind, const json_t *
         if (!owns_replicas(kind, item))
             continue;
         json_t *entry = json_copy(item);
-        (void)json_object_update_new(entry, json_pack("{s:s, s:{s:{s:{}}}}", "apiVersion",
-                                                      "autoscaling/v1", "fieldsV1", "f:spec",
-                                                      "f:replicas"));
-        (void)json_array_append_new(managers, entry);
+        json_object_update_new(entry,
+                               json_pack("{s:s, s:{s:{s:{}}}}", "apiVersion", "autoscaling/v1",
+                                         "fieldsV1", "f:spec", "f:replicas"));
+        json_array_append_new(managers, entry);
     }
     return managers;
 }
@@ -257,7 +256,7 @@ void managed_scale(struct api_request *request, const json_t *workload, bool is_
     json_auto_t *managers = scale_managers(request->subject.kind, workload);
     struct author author;
     if (json_array_size(managers) > 0)
-        (void)json_object_set(json_object_get(old, "metadata"), "managedFields", managers);
+        json_object_set(json_object_get(old, "metadata"), "managedFields", managers);
     /* Unlike the entry in the workload, this one has a time. */
     author_init(request, &(struct resource_path){.kind = &kind}, &author);
     author.writer.subresource = "scale";
@@ -265,7 +264,7 @@ void managed_scale(struct api_request *request, const json_t *workload, bool is_
     const struct model_managed_write write = {
         .kind = &kind, .live = old, .after = after, .config = is_apply ? after : NULL};
     /* The write of the workload reports conflicts. */
-    (void)json_object_set_new(json_object_get(scale, "metadata"), "managedFields",
-                              is_apply ? model_apply_managed(&write, &author.writer, NULL, NULL)
-                                       : model_update_managed(&write, &author.writer));
+    json_object_set_new(json_object_get(scale, "metadata"), "managedFields",
+                        is_apply ? model_apply_managed(&write, &author.writer, NULL, NULL)
+                                 : model_update_managed(&write, &author.writer));
 }

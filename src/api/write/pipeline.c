@@ -33,7 +33,7 @@ static bool complete_deletion(struct write *write)
     if (current == NULL || !model_deletion_of(current->body).marked)
         return true;
     json_auto_t *stored = present_body(write->api, current);
-    (void)json_object_del(json_object_get(stored, "metadata"), "finalizers");
+    json_object_del(json_object_get(stored, "metadata"), "finalizers");
     write_set_body(write, stored);
     write->core_request.key = write->key;
     write->present = NULL;

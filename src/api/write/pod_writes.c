@@ -227,12 +227,11 @@ static bool bind_pod(struct write *write)
     if (!write_keep(&write->document, write_current(write)))
         return false;
     json_t *pod = write->document;
-    (void)json_object_set(json_object_get(pod, "spec"), "nodeName",
-                          field_at(write->body, "target.name"));
+    json_object_set(json_object_get(pod, "spec"), "nodeName", field_at(write->body, "target.name"));
     for (size_t i = 0; i < sizeof(preconditions) / sizeof(preconditions[0]); i++) {
         json_t *value = json_object_get(json_object_get(write->body, "metadata"), preconditions[i]);
         if (json_string_length(value) > 0)
-            (void)json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);
+            json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);
     }
     return write_binding(write);
 }
@@ -244,6 +243,5 @@ void binding_handle(struct api_request *request, const struct resource_path *pat
         {WRITE_REVIEWING, admit_binding},    {WRITE_VALIDATING, check_binding},
         {WRITE_VALIDATING, bind_pod},        WRITE_STAGES_END,
     };
-    (void)path;
     write_start(request, stages);
 }

@@ -6,6 +6,7 @@
 
 #include "auth/authorize.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "request/pending.h"
@@ -108,8 +109,8 @@ static bool add_item(void *context, const struct core_quarantine *quarantine, bo
     char version[24], node[256];
     if (!model_key_parse(quarantine->key, &key))
         return true;
-    (void)snprintf(version, sizeof(version), "%" PRIu64, quarantine->version.hlc);
-    (void)json_array_append_new(
+    TEXT_FORMAT(version, "%" PRIu64, quarantine->version.hlc);
+    json_array_append_new(
         listing->items,
         json_pack("{s:s, s:{s:s, s:s, s:s, s:s}, s:b, s:b, s:b, s:s, s:o}", "id",
                   quarantine->record_key + strlen(CORE_QUARANTINE_PREFIX), "object", "resource",
@@ -134,7 +135,7 @@ void quarantines_list(struct api_request *request)
 void quarantines_release(struct api_request *request)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", request->name);
+    TEXT_FORMAT(key, CORE_QUARANTINE_PREFIX "%s", request->name);
     const struct core_request core_request = {.verb = CORE_DELETE, .key = key};
     access_log(request, "DELETE", key);
     pending_submit(request, &core_request, quarantines_list);

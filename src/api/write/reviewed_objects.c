@@ -72,8 +72,8 @@ static bool may_apply(struct api_request *request, unsigned phases, enum core_ve
 static void copy_metadata(const json_t *from, const char *name, json_t *object)
 {
     json_t *metadata = json_object_get(object, "metadata");
-    (void)json_object_del(metadata, name);
-    (void)json_object_set(metadata, name, json_object_get(json_object_get(from, "metadata"), name));
+    json_object_del(metadata, name);
+    json_object_set(metadata, name, json_object_get(json_object_get(from, "metadata"), name));
 }
 
 /* ---- The mutating phase */
@@ -112,13 +112,13 @@ static bool record_managers(struct write *write, const json_t *decoded)
     for (size_t i = 0; i < sizeof(server_fields) / sizeof(server_fields[0]); i++)
         copy_metadata(NULL, server_fields[i], body);
     if (!path->kind->is_custom || status_is_writable(path->kind))
-        (void)json_object_del(body, "status");
+        json_object_del(body, "status");
     defaults_match(path->kind, write_stored(write), body);
     /* A canonical object has a name, which a mutation may still supply. */
     if (!json_is_object(json_object_get(body, "metadata")))
-        (void)json_object_set_new(body, "metadata", json_object());
+        json_object_set_new(body, "metadata", json_object());
     if (field_text(body, "metadata.name")[0] == '\0')
-        (void)json_object_set_new(json_object_get(body, "metadata"), "name", json_string("new"));
+        json_object_set_new(json_object_get(body, "metadata"), "name", json_string("new"));
     (void)model_key_of(&object.key, path->kind, field_text(body, "metadata.namespace"),
                        path->name != NULL ? path->name : "(new)");
     object.canonical = model_dump_generated(body, &object.size_bytes);
@@ -134,10 +134,9 @@ static bool record_managers(struct write *write, const json_t *decoded)
 static void add_status(const struct model_kind_info *kind, const json_t *old, json_t *object)
 {
     if (old != NULL) {
-        (void)json_object_set_new(object, "status",
-                                  model_json_copy(json_object_get(old, "status")));
+        json_object_set_new(object, "status", model_json_copy(json_object_get(old, "status")));
     } else if (!kind->is_custom) {
-        (void)json_object_set_new(object, "status", json_object());
+        json_object_set_new(object, "status", json_object());
         model_status_normalize(kind->api_version, kind->name, object);
     }
 }
@@ -157,8 +156,8 @@ static void show_addresses(const struct write *write, const json_t *old, json_t 
         if (value == NULL && inherits)
             value = json_object_get(json_object_get(old, "spec"), names[i]);
         if (old == NULL)
-            (void)json_object_del(spec, names[i]);
-        (void)json_object_set(spec, names[i], value);
+            json_object_del(spec, names[i]);
+        json_object_set(spec, names[i], value);
     }
 }
 
@@ -189,7 +188,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
     if (path->kind->routes_to_pods)
         show_addresses(write, old, shown);
     copy_metadata(NULL, "managedFields", shown);
-    (void)json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
+    json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
     if (json_object_get(shown, "status") == NULL && status_is_writable(path->kind))
         add_status(path->kind, old, shown);
     return in_request_version(write->request, shown);
@@ -204,11 +203,11 @@ static bool enter_namespace(const struct write *write, json_t *decoded)
         path->namespace_name[0] != '\0' ? path->namespace_name : field_text(metadata, "namespace");
     struct model_key key;
     if (!path->kind->namespaced) {
-        (void)json_object_del(metadata, "namespace");
+        json_object_del(metadata, "namespace");
         return true;
     }
-    (void)json_object_set_new(metadata, "namespace",
-                              json_string(name[0] != '\0' ? name : MODEL_NAMESPACE_DEFAULT));
+    json_object_set_new(metadata, "namespace",
+                        json_string(name[0] != '\0' ? name : MODEL_NAMESPACE_DEFAULT));
     return !model_key_of(&key, path->kind, field_text(metadata, "namespace"),
                          field_text(write->document, "metadata.name")) ||
            namespace_admits(write->request, path, &key);
@@ -279,8 +278,7 @@ static void show_written_replicas(struct bytes before, struct bytes after, json_
     const struct bytes replicas = slice_member(slice_from_member(after, "spec"), "replicas");
     if (replicas.size_bytes > 0 &&
         !bytes_equal(replicas, slice_member(slice_from_member(before, "spec"), "replicas")))
-        (void)json_object_set_new(json_object_get(shown, "spec"), "replicas",
-                                  slice_parse(replicas));
+        json_object_set_new(json_object_get(shown, "spec"), "replicas", slice_parse(replicas));
 }
 
 /* Returns the object as clients would read it after the write. */

@@ -46,7 +46,7 @@ bool scale_basis_record(struct write *write)
     if (basis == model_stored_replicas(after))
         return true;
     json_auto_t *json = model_body_parse(after);
-    (void)json_object_set_new(json, "shoal", json_pack("{s:I}", "basis", (json_int_t)basis));
+    json_object_set_new(json, "shoal", json_pack("{s:I}", "basis", (json_int_t)basis));
     model_object_set(object, json);
     return true;
 }

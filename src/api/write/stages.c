@@ -207,7 +207,7 @@ struct write_digest write_digest_of(json_t *content)
     model_json_write(content, &text);
     seal_digest(bytes_of_buf(&text), digest);
     for (size_t i = 0; i < sizeof(digest); i++)
-        (void)snprintf(result.text + 2 * i, 3, "%02x", digest[i]);
+        snprintf(result.text + 2 * i, 3, "%02x", digest[i]);
     json_decref(content);
     return result;
 }
@@ -221,8 +221,8 @@ json_t *write_ask(struct write *write, enum write_need need, struct write_questi
     if (answer != NULL)
         return answer;
     write->question = question;
-    (void)json_incref(question.object);
-    (void)json_incref(question.old_object);
+    json_incref(question.object);
+    json_incref(question.old_object);
     (void)write_needs(write, need);
     return NULL;
 }
@@ -232,7 +232,7 @@ void write_answer(struct write *write, json_t *answer)
     ASSERT(write->need == WRITE_NEEDS_ADMISSION || write->need == WRITE_NEEDS_CONVERSION);
     if (write->answers == NULL)
         write->answers = json_object();
-    (void)json_object_set_new(write->answers, write->question.digest.text, answer);
+    json_object_set_new(write->answers, write->question.digest.text, answer);
     (void)write_keep(&write->question.object, NULL);
     (void)write_keep(&write->question.old_object, NULL);
     write->request->held_bytes = held_bytes(write);

@@ -50,7 +50,7 @@ static json_t *show_deleted(const struct write *write, json_t *json)
     if (write->response != NULL && field_at(json, "metadata.deletionTimestamp") == NULL)
         (void)write_keep(&json, json_incref(write->response));
     else if (write->response != NULL)
-        (void)json_object_set(json, "status", json_object_get(write->response, "status"));
+        json_object_set(json, "status", json_object_get(write->response, "status"));
     if (write->core_request.dry_run || !write->path.kind->defines_namespace)
         delete_show_started(write->api, write->path.kind, write->core_request.grace_ms, json);
     return json;
@@ -86,15 +86,15 @@ static void respond_object(const struct write *write, const struct store_object 
     if (dry_run && !deletes)
         computed_fields_add(write->api, &write->path, json);
     if (dry_run && is_created)
-        (void)json_object_del(json_object_get(json, "metadata"), "resourceVersion");
+        json_object_del(json_object_get(json, "metadata"), "resourceVersion");
     if (!dry_run && !deletes)
         quarantine_warn(write->request, json);
     if (!dry_run)
         changes_served(write->request, write->path.kind, (struct presented){.tree = json});
     /* In Kubernetes, a controller raises the number later. Terraform fails if a write does. */
     if (write->revision_before != 0)
-        (void)json_object_set_new(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
-                                  json_sprintf("%ld", write->revision_before));
+        json_object_set_new(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
+                            json_sprintf("%ld", write->revision_before));
     respond_result(write,
                    is_created ? "created"
                    : is_same  ? "unchanged"

@@ -32,7 +32,7 @@ static void generate_name(uint64_t number, json_t *metadata)
     buf_append(&name, prefix, strnlen(prefix, NAME_PREFIX_CHARS_MAX));
     for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)
         buf_append_byte(&name, (uint8_t)name_letters[number % (sizeof(name_letters) - 1)]);
-    (void)json_object_set_new(metadata, "name", present_text(bytes_of_buf(&name)));
+    json_object_set_new(metadata, "name", present_text(bytes_of_buf(&name)));
 }
 
 void write_complete(const struct write *write, json_t *json)
@@ -41,18 +41,18 @@ void write_complete(const struct write *write, json_t *json)
     json_t *metadata = json_object_get(json, "metadata");
     body_drop_marks(json);
     if (json_object_get(json, "kind") == NULL)
-        (void)json_object_set_new(json, "kind", json_string(path->kind->name));
+        json_object_set_new(json, "kind", json_string(path->kind->name));
     if (json_object_get(json, "apiVersion") == NULL) {
-        (void)json_object_set_new(json, "apiVersion", json_string(path->kind->api_version));
+        json_object_set_new(json, "apiVersion", json_string(path->kind->api_version));
     }
     if (metadata == NULL) {
         metadata = json_object();
-        (void)json_object_set_new(json, "metadata", metadata);
+        json_object_set_new(json, "metadata", metadata);
     }
     if (!json_is_object(metadata) || field_text(metadata, "name")[0] != '\0')
         return;
     if (path->name != NULL)
-        (void)json_object_set_new(metadata, "name", json_string(path->name));
+        json_object_set_new(metadata, "name", json_string(path->name));
     else if (field_text(metadata, "generateName")[0] != '\0')
         generate_name(write->seed, metadata);
 }

@@ -165,7 +165,7 @@ json_t *write_current(struct write *write)
                            ? api_kind(path->kind)->unstored(request->api, &key)
                            : NULL;
     if (unstored != NULL) {
-        (void)json_object_del(json_object_get(unstored, "metadata"), "resourceVersion");
+        json_object_del(json_object_get(unstored, "metadata"), "resourceVersion");
         pod_defaults_add(request->api, path->namespace_name, json_object_get(unstored, "spec"));
         present_implied(path->kind, unstored);
         return unstored;

@@ -91,7 +91,7 @@ void fd_close(int fd)
 {
     int errnum = errno;
     if (fd >= 0)
-        (void)close(fd);
+        close(fd);
     errno = errnum;
 }
 

@@ -13,6 +13,7 @@
 
 #include <sys/socket.h>
 
+#include "base/text.h"
 #include "os/file.h"
 
 #ifdef __APPLE__
@@ -81,7 +82,6 @@ int directory_open_path(const char *path)
 /* Opens one component after the other. Rejects even a ".." that would stay inside. */
 int directory_open_below(int dir_fd, const char *path, bool is_readable)
 {
-    (void)is_readable;
     if (path[0] == '/') {
         errno = EXDEV;
         return -1;
@@ -91,7 +91,7 @@ int directory_open_below(int dir_fd, const char *path, bool is_readable)
         char name[PATH_MAX];
         const size_t length = strcspn(path, "/");
         const fd_auto_t parent_fd = fd;
-        (void)snprintf(name, sizeof(name), "%.*s", (int)length, path);
+        TEXT_FORMAT(name, "%.*s", (int)length, path);
         if (length >= sizeof(name) || strcmp(name, "..") == 0) {
             errno = length >= sizeof(name) ? ENAMETOOLONG : EXDEV;
             return -1;

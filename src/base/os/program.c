@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 
 #define COMMAND_BYTES_MAX 256
@@ -25,10 +26,10 @@ static int spawn_program(char *const *words, enum program_output output, int inp
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t none; /* The caller may be a thread that blocks signals. */
-    (void)sigemptyset(&none);
+    sigemptyset(&none);
     ASSERT(posix_spawnattr_init(&attributes) == 0);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
     ASSERT(posix_spawn_file_actions_init(&actions) == 0);
     if (output != PROGRAM_SHOW_ALL)
         (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
@@ -41,11 +42,11 @@ static int spawn_program(char *const *words, enum program_output output, int inp
     (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
     int errnum = posix_spawnp(ret_pid, words[0], &actions, &attributes, words, environ);
     if (errnum == ENOENT) { /* `su` keeps the user's PATH. */
-        (void)snprintf(path, sizeof(path), "/usr/sbin/%s", words[0]);
+        TEXT_FORMAT(path, "/usr/sbin/%s", words[0]);
         errnum = posix_spawn(ret_pid, path, &actions, &attributes, words, environ);
     }
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
     return errnum;
 }
 
@@ -57,7 +58,7 @@ static void limit_program(pid_t child, int timeout_ms)
         return;
     if (TEMP_FAILURE_RETRY(poll(&exit, 1, timeout_ms)) == 0)
         (void)kill(child, SIGKILL);
-    (void)close(exit.fd);
+    close(exit.fd);
 }
 
 static int run_program(const char *command, enum program_output output, int input_fd, int output_fd,
@@ -69,7 +70,7 @@ static int run_program(const char *command, enum program_output output, int inpu
     pid_t child = 0;
     int status = 0;
     ASSERT(strlen(command) < sizeof(text));
-    (void)snprintf(text, sizeof(text), "%s", command);
+    TEXT_COPY(text, command);
     for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest))
         words[count++] = word;
     ASSERT(count > 0);

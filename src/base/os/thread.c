@@ -11,14 +11,14 @@ int thread_start(pthread_t *ret_thread, size_t stack_bytes, void *(*run)(void *c
     static const int faults[] = {SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
     pthread_attr_t attributes;
     sigset_t blocked, before;
-    (void)sigfillset(&blocked);
+    sigfillset(&blocked);
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
-        (void)sigdelset(&blocked, faults[i]);
+        sigdelset(&blocked, faults[i]);
     ASSERT(pthread_attr_init(&attributes) == 0);
     ASSERT(stack_bytes == 0 || pthread_attr_setstacksize(&attributes, stack_bytes) == 0);
-    (void)pthread_sigmask(SIG_SETMASK, &blocked, &before); /* The new thread inherits the mask. */
+    pthread_sigmask(SIG_SETMASK, &blocked, &before); /* The new thread inherits the mask. */
     const int errnum = pthread_create(ret_thread, &attributes, run, context);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    (void)pthread_attr_destroy(&attributes);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_attr_destroy(&attributes);
     return errnum == 0 ? 0 : error_set_errno(error, errnum, "cannot start a thread");
 }

@@ -73,11 +73,11 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
     char volume_key[MODEL_KEY_TEXT_BYTES_MAX];
     memcpy(object.uid, uid, sizeof(object.uid));
     if (model_binding_volume_key(key, volume_key))
-        (void)json_object_set(selection->bindings, key, json_object_get(json, "spec"));
+        json_object_set(selection->bindings, key, json_object_get(json, "spec"));
     if (model_status_is_key(key) &&
         string_has_prefix(field_text(json, "object"), MODEL_CUSTOM_PREFIX))
-        (void)json_object_set_new(selection->statuses, key,
-                                  json_pack("[O, I]", json, (json_int_t)written_wall_ms));
+        json_object_set_new(selection->statuses, key,
+                            json_pack("[O, I]", json, (json_int_t)written_wall_ms));
     if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
         return;
     object.is_implied = !matches(selection, &object);
@@ -95,7 +95,6 @@ static void visit_definition(void *context, const char *key, const uint8_t uid[s
 {
     const struct selection *selection = context;
     const struct model_kind_info *kind = model_key_kind(key);
-    (void)uid, (void)created_wall_ms, (void)written_wall_ms, (void)is_sealed;
     if (kind != NULL && kind->defines_resource)
         catalog_add_definition(selection->cli, json);
 }
@@ -141,7 +140,7 @@ static void attach_status(const struct selection *selection, struct backup_objec
                                "status", json_object_get(source, "status"));
     if (json_equal(json_object_get(source, "apiVersion"),
                    json_object_get(object->json, "apiVersion")))
-        (void)json_object_set(object->json, "status", json_object_get(object->status, "status"));
+        json_object_set(object->json, "status", json_object_get(object->status, "status"));
 }
 
 static void note_holder(const struct selection *selection, const char *volume,
@@ -151,8 +150,8 @@ static void note_holder(const struct selection *selection, const char *volume,
     struct model_key key;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume))
         return;
-    (void)model_key_format(&key, text);
-    (void)json_object_set_new(
+    model_key_format(&key, text);
+    json_object_set_new(
         selection->holders, text,
         json_pack("{s:s, s:s}", "namespace", pvc->namespace_name, "name", pvc->name));
 }
@@ -168,7 +167,7 @@ static void attach_volume_name(const struct selection *selection, struct backup_
         return;
     if (field_at(object->volume, "node") != NULL && !field_true(object->volume, "remote"))
         note_holder(selection, field_text(object->volume, "name"), &object->key);
-    (void)model_key_format(&object->key, pvc);
+    model_key_format(&object->key, pvc);
     const json_t *spec =
         model_binding_key(pvc, object->uid, key) ? json_object_get(selection->bindings, key) : NULL;
     if (spec != NULL && !field_true(spec, "anywhere")) {
@@ -180,14 +179,14 @@ static void attach_volume_name(const struct selection *selection, struct backup_
     model_binding_volume_name(object->uid, own);
     if (spec != NULL &&
         (field_true(spec, "external") || strcmp(field_text(spec, "volume"), own) != 0))
-        (void)json_object_set(json_object_get(object->json, "spec"), "volumeName",
-                              json_object_get(spec, "volume"));
+        json_object_set(json_object_get(object->json, "spec"), "volumeName",
+                        json_object_get(spec, "volume"));
 }
 
 static void attach_holder(const struct selection *selection, struct backup_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_format(&object->key, key);
+    model_key_format(&object->key, key);
     if (field_at(object->json, "spec.claimRef.name") == NULL)
         object->claim_ref = json_incref(json_object_get(selection->holders, key));
 }
@@ -199,8 +198,8 @@ static void drop_unused_implied(struct backup_objects *objects)
     size_t kept_count = 0;
     for (size_t i = 0; i < objects->count; i++) {
         const struct backup_object *object = &objects->items[i];
-        (void)json_object_set_new(used, object->key.namespace_name, json_true());
-        (void)json_object_set_new(used, field_text(object->json, "shoal.definition"), json_true());
+        json_object_set_new(used, object->key.namespace_name, json_true());
+        json_object_set_new(used, field_text(object->json, "shoal.definition"), json_true());
     }
     for (size_t i = 0; i < objects->count; i++) {
         const struct backup_object *object = &objects->items[i];
@@ -278,7 +277,7 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
     if (result == 0)
         result = read_backup(&selection, visit, error);
     if (result > 0) {
-        (void)fprintf(cli->io.err, "Warning: %s\n", error->message);
+        fprintf(cli->io.err, "Warning: %s\n", error->message);
         ret_objects->skipped_count++;
     }
     if (result >= 0)
@@ -353,7 +352,7 @@ int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,
     json_auto_t *list = json_pack("{s:s, s:s, s:[]}", "apiVersion", "v1", "kind", "List", "items");
     for (size_t i = 0; i < objects->count; i++)
         if (!objects->items[i].is_implied)
-            (void)json_array_append(json_object_get(list, "items"), objects->items[i].json);
+            json_array_append(json_object_get(list, "items"), objects->items[i].json);
     int result = output_document(cli, list, strcmp(format, "yaml") == 0, &error);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }

@@ -40,8 +40,7 @@ static void read_environment(const struct cli *cli, json_t *settings)
                                                {"AWS_DEFAULT_REGION", "region"}};
     for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
         const char *value = cli->io.environment(variables[i][0]);
-        (void)json_object_set_new(settings, variables[i][1],
-                                  json_string(value != NULL ? value : ""));
+        json_object_set_new(settings, variables[i][1], json_string(value != NULL ? value : ""));
     }
 }
 
@@ -52,7 +51,7 @@ int offsite_read_settings(const struct offsite *offsite, const char *url, json_t
         size_t length = strlen(url);
         while (length > 1 && url[length - 1] == '/')
             length--;
-        (void)json_object_set_new(settings, "url", json_stringn(url, length));
+        json_object_set_new(settings, "url", json_stringn(url, length));
     }
     if (url != NULL && string_has_prefix(url, "s3:"))
         read_environment(offsite->cli, settings);
@@ -87,7 +86,7 @@ int offsite_claim_key(const struct cli_arguments *arguments, const char *operand
     const char *name = string_has_prefix(operand, "pvc/") ? operand + strlen("pvc/") : operand;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, resource_namespace(arguments), name))
         return error_set(error, ERROR_INVALID, "'%.100s' is not of the form pvc/NAME", operand);
-    (void)model_key_format(&key, ret_key);
+    model_key_format(&key, ret_key);
     return 0;
 }
 
@@ -134,7 +133,7 @@ int offsite_operate(const struct offsite *offsite, const char *name, const char 
     if (node != NULL)
         percent_escape(&path, node);
     if (offsite->storage != NULL)
-        (void)json_object_set(request, "storage", offsite->storage);
+        json_object_set(request, "storage", offsite->storage);
     const struct client_request post = {.method = "POST",
                                         .path = buf_text(&path),
                                         .content_type = "application/json",
@@ -180,7 +179,7 @@ int offsite_find_volume(const struct offsite *offsite, const char *operand, cons
         return error_set(error, ERROR_NOT_FOUND,
                          "the PVC has no backup '%.64s'; see `shoal backup list pvc/%s -n %s`", id,
                          strrchr(key, '/') + 1, resource_namespace(offsite->arguments));
-    (void)json_object_set_new(*ret_backup, "source", json_string(key));
+    json_object_set_new(*ret_backup, "source", json_string(key));
     return 0;
 }
 

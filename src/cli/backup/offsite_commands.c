@@ -46,7 +46,7 @@ static int configure(struct offsite *offsite, json_t *settings, struct error *er
         cli_connect(offsite->cli, arguments, &offsite->client, error) < 0)
         return -1;
     if (keep_count > 0)
-        (void)json_object_set_new(settings, "keep", json_integer(keep_count));
+        json_object_set_new(settings, "keep", json_integer(keep_count));
     if (schedule != NULL && json_object_set_new(settings, "schedule", json_string(schedule)) < 0)
         return error_set(error, ERROR_INVALID, "--schedule must be a cron schedule");
     return offsite_operate(offsite, "configure", NULL,
@@ -149,9 +149,9 @@ static size_t print_items(struct cli *cli, const json_t *status)
     JSON_ARRAY_FOREACH (claim, field_at(status, "omitted")) {
         struct model_key key;
         if (model_key_parse(json_text(claim), &key))
-            (void)fprintf(cli->io.out,
-                          "the data of pvc/%s in %s is not backed up: it belongs to a CSI driver\n",
-                          key.name, key.namespace_name);
+            fprintf(cli->io.out,
+                    "the data of pvc/%s in %s is not backed up: it belongs to a CSI driver\n",
+                    key.name, key.namespace_name);
     }
     return problems_count;
 }
@@ -166,8 +166,8 @@ static void print_status(struct cli *cli, const json_t *status)
     buf_auto_t url = BUF_INIT, schedule = BUF_INIT;
     output_plain(&url, field_text(status, "url"));
     output_plain(&schedule, field_text(status, "schedule"));
-    (void)fprintf(cli->io.out, "Storage:   %s\nSchedule:  %s (UTC), keeping %lld\n\n",
-                  buf_text(&url), buf_text(&schedule), (long long)field_number(status, "keep", 0));
+    fprintf(cli->io.out, "Storage:   %s\nSchedule:  %s (UTC), keeping %lld\n\n", buf_text(&url),
+            buf_text(&schedule), (long long)field_number(status, "keep", 0));
     (void)print_items(cli, status);
 }
 

@@ -172,7 +172,7 @@ static int restore_receiver(struct entries *entries, const json_t *entry, struct
 static int restore_record(struct entries *entries, const json_t *entry, struct buf *result,
                           struct error *error)
 {
-    (void)result; /* Only a failure is of interest. */
+    /* Only a failure is of interest. */
     buf_auto_t ignored = BUF_INIT;
     return post_entry(entries, OFFSITE_PATH "/records/", entry, &ignored, error);
 }
@@ -219,7 +219,7 @@ static int restore_credential(struct entries *entries, const json_t *entry, stru
     const json_t *newest = NULL;
     if (find_newest(entries, entry, &newest, error) < 0)
         return -1;
-    (void)json_object_set_new(saved, "tokens", model_entry_select_tokens(saved, newest, true));
+    json_object_set_new(saved, "tokens", model_entry_select_tokens(saved, newest, true));
     if (json_array_size(field_at(saved, "tokens")) == 0) {
         buf_append_text(result, "omitted: it was revoked or expired before a later backup");
         return 0;
@@ -246,8 +246,7 @@ static json_t *read_newest(struct entries *entries)
         entries->newest_error = error;
     else if (field_find(lines, "type", MODEL_ENTRY_NODE) == NULL ||
              !json_equal(field_at(json_array_get(lines, 0), "cluster"), cluster))
-        (void)error_set(&entries->newest_error, ERROR_UNSUPPORTED,
-                        "version 0.2.0 made that backup");
+        error_set(&entries->newest_error, ERROR_UNSUPPORTED, "version 0.2.0 made that backup");
     return lines;
 }
 

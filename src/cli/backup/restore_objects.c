@@ -45,7 +45,6 @@ static bool lacks_claim(const struct restore *restore, const struct backup_objec
 
 static bool lacks_volume(const struct restore *restore, const struct backup_object *pvc)
 {
-    (void)restore;
     return !pvc->has_data && field_text(pvc->json, "spec.volumeName")[0] == '\0';
 }
 
@@ -243,7 +242,7 @@ static void keep_for_claim(const struct backup_object *object, json_t *json, con
 {
     if (object->claim_ref != NULL &&
         (current == NULL || json_equal(field_at(current, "spec.claimRef"), object->claim_ref)))
-        (void)json_object_set(field_at(json, "spec"), "claimRef", object->claim_ref);
+        json_object_set(field_at(json, "spec"), "claimRef", object->claim_ref);
 }
 
 /* Lets the restored PVC bind to the volume of a CSI driver. With the UID of a deleted PVC, the
@@ -252,12 +251,11 @@ static void unbind_external(json_t *json, const json_t *current)
 {
     if (!model_driver_is_external(field_text(json, "spec.csi.driver")))
         return;
-    (void)json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_RELEASED);
-    (void)json_object_del(field_at(json, "spec.claimRef"), "uid");
-    (void)json_object_del(field_at(json, "spec.claimRef"), "resourceVersion");
+    json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_RELEASED);
+    json_object_del(field_at(json, "spec.claimRef"), "uid");
+    json_object_del(field_at(json, "spec.claimRef"), "resourceVersion");
     if (strcmp(field_text(current, "status.phase"), "Bound") == 0)
-        (void)json_object_set(field_at(json, "spec"), "claimRef",
-                              field_at(current, "spec.claimRef"));
+        json_object_set(field_at(json, "spec"), "claimRef", field_at(current, "spec.claimRef"));
 }
 
 static int restore_one(const struct restore *restore, struct backup_object *object,
@@ -305,7 +303,7 @@ static void stop_after(const struct backup_objects *objects, const char *namespa
                        enum restore_stage stage)
 {
     if (stage < failed_stage(objects, namespace_name))
-        (void)json_object_set_new(objects->failures, namespace_name, json_integer(stage));
+        json_object_set_new(objects->failures, namespace_name, json_integer(stage));
 }
 
 static bool is_stopped_before(const struct backup_objects *objects, const char *namespace_name,
@@ -330,14 +328,14 @@ static int report_failures(struct cli *cli, const struct backup_objects *objects
     buf_auto_t names = BUF_INIT;
     JSON_OBJECT_FOREACH (name, stage, objects->failures)
         buf_printf(&names, "%s%s", names.size_bytes > 0 ? ", " : "", name);
-    (void)error_set(&error, ERROR_INVALID,
-                    "the restore is incomplete in namespace%s %.700s; fix the errors and run it "
-                    "again, or select fewer objects",
-                    json_object_size(objects->failures) > 1 ? "s" : "", buf_text(&names));
+    error_set(&error, ERROR_INVALID,
+              "the restore is incomplete in namespace%s %.700s; fix the errors and run it "
+              "again, or select fewer objects",
+              json_object_size(objects->failures) > 1 ? "s" : "", buf_text(&names));
     if (backup_objects_is_stopped(objects, ""))
-        (void)error_set(&error, ERROR_INVALID,
-                        "the restore is incomplete; fix the errors and run it again, or select "
-                        "fewer objects");
+        error_set(&error, ERROR_INVALID,
+                  "the restore is incomplete; fix the errors and run it again, or select "
+                  "fewer objects");
     return cli_fail(cli, &error);
 }
 
@@ -383,10 +381,10 @@ bool backup_objects_lack_policy(const struct backup_objects *objects, const char
 static void fail_object(const struct restore *restore, const struct backup_object *object,
                         enum restore_stage stage, struct error *error)
 {
-    (void)error_prefix(error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
-                       object->key.namespace_name, object->key.namespace_name[0] != '\0' ? "/" : "",
-                       object->key.name);
-    (void)cli_fail(restore->cli, error);
+    error_prefix(error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
+                 object->key.namespace_name, object->key.namespace_name[0] != '\0' ? "/" : "",
+                 object->key.name);
+    cli_fail(restore->cli, error);
     stop_after(restore->objects, scope_of(object), stage);
 }
 
@@ -458,8 +456,8 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
     struct client *client = NULL;
     json_auto_t *version = NULL;
     if (objects->count == 0) {
-        (void)error_set(&error, ERROR_NOT_FOUND,
-                        "no matching objects found in the backup; use --list to see its contents");
+        error_set(&error, ERROR_NOT_FOUND,
+                  "no matching objects found in the backup; use --list to see its contents");
         return cli_fail(cli, &error);
     }
     /* Check the connection first, so that an unreachable agent causes only one error. */
@@ -494,10 +492,9 @@ int backup_objects_conclude(struct cli *cli, const struct backup_objects *object
         count += objects->items[i].is_skipped;
     if (count == 0)
         return code;
-    (void)error_set(
-        &error, ERROR_CONFLICT,
-        "%zu item%s skipped; each line with \"skipped\" says why, and how to restore it", count,
-        count == 1 ? " was" : "s were");
-    (void)cli_fail(cli, &error);
+    error_set(&error, ERROR_CONFLICT,
+              "%zu item%s skipped; each line with \"skipped\" says why, and how to restore it",
+              count, count == 1 ? " was" : "s were");
+    cli_fail(cli, &error);
     return code != CLI_OK ? code : RESTORE_EXIT_SKIPPED;
 }

@@ -20,8 +20,8 @@ static bool adapt_claim(json_t *object, const json_t *volume)
 {
     if (field_true(volume, "remote") ||
         (field_true(volume, "unbound") && field_at(volume, "name") != NULL))
-        (void)json_object_set(json_object_get(object, "spec"), "volumeName",
-                              json_object_get(volume, "name"));
+        json_object_set(json_object_get(object, "spec"), "volumeName",
+                        json_object_get(volume, "name"));
     return true;
 }
 
@@ -29,8 +29,7 @@ static bool adapt_claim(json_t *object, const json_t *volume)
  * CSI driver still has the data. */
 static bool adapt_volume(json_t *object, const json_t *volume)
 {
-    (void)volume;
-    (void)json_object_del(field_at(object, "spec.claimRef"), "uid");
+    json_object_del(field_at(object, "spec.claimRef"), "uid");
     return field_at(object, "spec.csi") == NULL ||
            model_driver_is_external(field_text(object, "spec.csi.driver"));
 }
@@ -38,9 +37,8 @@ static bool adapt_volume(json_t *object, const json_t *volume)
 /* The cluster issues a new token, because the old one is bound to its account's UID. */
 static bool adapt_secret(json_t *object, const json_t *volume)
 {
-    (void)volume;
     if (strcmp(field_text(object, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0)
-        (void)json_object_del(object, "data");
+        json_object_del(object, "data");
     return true;
 }
 
@@ -57,7 +55,7 @@ static void adapt_all(json_t *lines)
         const struct model_kind_info *kind = model_key_kind(field_text(line, "key"));
         if (kind != NULL && adapters[kind->kind] != NULL &&
             !adapters[kind->kind](field_at(line, "object"), field_at(line, "volume")))
-            (void)json_object_del(line, "key");
+            json_object_del(line, "key");
     }
 }
 
@@ -79,9 +77,8 @@ static void collect_names(const char *text, const char *prefix, const char *name
         if (strchr(slash != NULL ? slash : buf_text(&name), ':') == NULL)
             buf_append_text(&name, ":latest");
         if (json_object_get(names, buf_text(&name)) == NULL)
-            (void)json_object_set_new(names, buf_text(&name), json_object());
-        (void)json_object_set_new(json_object_get(names, buf_text(&name)), namespace_name,
-                                  json_true());
+            json_object_set_new(names, buf_text(&name), json_object());
+        json_object_set_new(json_object_get(names, buf_text(&name)), namespace_name, json_true());
     }
 }
 
@@ -108,7 +105,7 @@ static json_t *find_owner(json_t *names, const char *name)
     json_t *owner = json_object();
     JSON_OBJECT_FOREACH (image, users, names) {
         if (json_object_getn(users, name, length) != NULL)
-            (void)json_object_setn_new(owner, name, length, json_true());
+            json_object_setn_new(owner, name, length, json_true());
     }
     return owner;
 }
@@ -122,7 +119,7 @@ static json_t *find_users(json_t *names, const char *image)
     json_t *users = json_object();
     while (image != NULL) {
         const char *slash = strchr(image, '/');
-        (void)json_object_update(users, json_object_get(names, image));
+        json_object_update(users, json_object_get(names, image));
         image = slash != NULL ? slash + 1 : NULL;
     }
     return users;
@@ -141,7 +138,7 @@ static void localize_image(const json_t *lines, const char *namespace_name, json
                has_host ? "" : "docker.io/", buf_text(&local) + strlen(MODEL_LOCAL_IMAGE_PREFIX),
                strchr(strrchr(name, '/'), ':') == NULL ? ":latest" : "");
     if (field_find(lines, "image", buf_text(&tag)) != NULL)
-        (void)json_string_set(image, buf_text(&local));
+        json_string_set(image, buf_text(&local));
 }
 
 /* In 0.2.0, a name such as "team/app" could mean an image of the namespace. It now means an image
@@ -151,9 +148,9 @@ static void localize_images(const json_t *lines, const json_t *object)
     json_auto_t *queue = json_pack("[O*]", field_at(object, "spec"));
     for (size_t i = 0; i < json_array_size(queue); i++) {
         json_t *value = json_array_get(queue, i);
-        (void)json_array_extend(queue, value);
+        json_array_extend(queue, value);
         JSON_OBJECT_FOREACH (key, member, value)
-            (void)json_array_append(queue, member);
+            json_array_append(queue, member);
         localize_image(lines, field_text(object, "metadata.namespace"),
                        json_object_get(value, "image"));
     }
@@ -205,9 +202,9 @@ static void report_image(struct cli *cli, struct backup_objects *objects, json_t
 {
     if (json_object_size(users) == 0) {
         objects->skipped_count++;
-        (void)error_prefix(error, "skipped an image that no restored object uses");
+        error_prefix(error, "skipped an image that no restored object uses");
     }
-    (void)cli_fail(cli, error);
+    cli_fail(cli, error);
     JSON_OBJECT_FOREACH (namespace_name, value, users)
         backup_objects_stop(objects, namespace_name);
 }
@@ -264,7 +261,7 @@ static int find_snapshot(struct volume_restore *restore, json_t *lines, struct e
         return -1;
     const char *key = field_text(restore->snapshot, "source");
     if (field_find(lines, "key", key) == NULL)
-        (void)json_array_append_new(lines, describe_claim(key, restore->snapshot));
+        json_array_append_new(lines, describe_claim(key, restore->snapshot));
     return 0;
 }
 
@@ -304,7 +301,7 @@ static void print_source(struct cli *cli, const json_t *backup)
     buf_printf(&text, "Using backup %.8s of cluster %s from %s.", field_text(backup, "id"),
                field_text(backup, "cluster"), field_text(backup, "time"));
     output_plain(&plain, buf_text(&text));
-    (void)fprintf(cli->io.err, "%s\n", buf_text(&plain));
+    fprintf(cli->io.err, "%s\n", buf_text(&plain));
 }
 
 static int restore_lines(const struct offsite *offsite, json_t *lines, bool is_latest)

@@ -35,7 +35,6 @@ enum restore_stage restore_stage_of(const struct backup_object *object)
 /* Without its TLS Secret, an Ingress would order a new certificate. */
 static bool uses_secrets(const json_t *ingress)
 {
-    (void)ingress;
     return true;
 }
 
@@ -101,8 +100,8 @@ void restore_decline_address(const struct backup_objects *objects,
     bool declines = json != NULL && is_gateway(object) && address.assigned_ip == 0;
     /* Without its annotation, a private Gateway would become public. */
     if (declines && address.is_wanted && json_array_size(field_at(json, "spec.addresses")) == 0)
-        (void)json_object_set_new(field_at(json, "spec"), "addresses",
-                                  json_pack("[{s:s}]", "type", "IPAddress"));
+        json_object_set_new(field_at(json, "spec"), "addresses",
+                            json_pack("[{s:s}]", "type", "IPAddress"));
     for (size_t i = 0; is_balancer && !declines && i < objects->count; i++)
         declines = is_gateway(&objects->items[i]);
     if (declines)

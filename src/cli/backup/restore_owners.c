@@ -30,7 +30,7 @@ static json_t *pending_owners(const json_t *object)
     json_t *parsed = json_loads(json_text(pending_text(object)), 0, NULL), *owners = json_array();
     for (size_t i = 0; i < json_array_size(parsed) && i < MODEL_OWNERS_MAX; i++)
         if (field_text(json_array_get(parsed, i), "name")[0] != '\0')
-            (void)json_array_append(owners, json_array_get(parsed, i));
+            json_array_append(owners, json_array_get(parsed, i));
     json_decref(parsed);
     return owners;
 }
@@ -47,12 +47,12 @@ static json_t *format_pending(const json_t *pending)
 static void put_owners(json_t *object, json_t *owners, json_t *pending)
 {
     json_t *metadata = json_object_get(object, "metadata");
-    (void)json_object_del(metadata, "ownerReferences");
-    (void)json_object_set_new(metadata, "ownerReferences", owners);
+    json_object_del(metadata, "ownerReferences");
+    json_object_set_new(metadata, "ownerReferences", owners);
     if (pending != NULL && json_object_get(metadata, "annotations") == NULL)
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_del(json_object_get(metadata, "annotations"), PENDING_OWNERS);
-    (void)json_object_set_new(json_object_get(metadata, "annotations"), PENDING_OWNERS, pending);
+        json_object_set_new(metadata, "annotations", json_object());
+    json_object_del(json_object_get(metadata, "annotations"), PENDING_OWNERS);
+    json_object_set_new(json_object_get(metadata, "annotations"), PENDING_OWNERS, pending);
 }
 
 void restore_owners_copy(json_t *object, const json_t *source)
@@ -113,7 +113,7 @@ static int rebind_owner(const struct restore *restore, const char *namespace_nam
                    : error_set(error, failure.code, "%s", failure.message);
     const bool lasts = field_at(owner, "metadata.deletionTimestamp") == NULL;
     if (lasts)
-        (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
+        json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
     return lasts;
 }
 
@@ -138,7 +138,7 @@ static int sort_owners(const struct restore *restore, const char *namespace_name
         if (exists < 0)
             return -1;
         if (exists == 0 || !is_superseded(owners, reference))
-            (void)json_array_append(exists == 0 ? pending : owners, reference);
+            json_array_append(exists == 0 ? pending : owners, reference);
     }
     return 0;
 }
@@ -154,7 +154,7 @@ int restore_owners_resolve(const struct restore *restore, const char *namespace_
     /* A namespace's users may have written invalid ones. `restore_owners_link` fails on those only
      * after the workloads are restored. */
     if (namespace_name[0] != '\0')
-        (void)json_array_extend(pending, earlier);
+        json_array_extend(pending, earlier);
     else if (result == 0)
         result = sort_owners(restore, namespace_name, earlier, owners, pending, error);
     put_owners(object, owners, format_pending(pending));
@@ -191,7 +191,7 @@ static int link_once(const struct restore *restore, struct backup_object *object
                      key->name, &current, error) < 0)
         return error->code == ERROR_NOT_FOUND ? 0 : -1;
     json_auto_t *earlier = pending_owners(current), *owners = json_array(), *pending = json_array();
-    (void)json_array_extend(owners, field_at(current, "metadata.ownerReferences"));
+    json_array_extend(owners, field_at(current, "metadata.ownerReferences"));
     int result = sort_owners(restore, key->namespace_name, earlier, owners, pending, error);
     if (result == 0 && json_array_size(pending) < json_array_size(earlier))
         result = patch_owners(restore, object, current, owners, pending, error);

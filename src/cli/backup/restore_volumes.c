@@ -61,7 +61,7 @@ static int find_snapshot(const struct volume_restore *restore, struct backup_obj
         if (field_true(snapshot, "selected"))
             found = snapshot;
     pvc->snapshot = json_deep_copy(found);
-    (void)json_object_set_new(pvc->snapshot, "source", json_string(source));
+    json_object_set_new(pvc->snapshot, "source", json_string(source));
     json_decref(snapshots);
     return 0;
 }
@@ -79,9 +79,9 @@ static void make_adopting(const struct volume_restore *restore, json_t *pvc)
     json_t *metadata = json_object_get(pvc, "metadata");
     json_auto_t *patch = adopting_patch(restore);
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
-        (void)json_object_del(json_object_get(pvc, "spec"), sources[i]);
-    (void)json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_RESTORE);
-    (void)json_object_update_recursive(pvc, patch);
+        json_object_del(json_object_get(pvc, "spec"), sources[i]);
+    json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_RESTORE);
+    json_object_update_recursive(pvc, patch);
 }
 
 static bool is_adopting(const json_t *pvc)
@@ -93,8 +93,8 @@ static bool is_adopting(const json_t *pvc)
 static int skip_bound(struct volume_restore *restore, struct backup_object *pvc,
                       const json_t *current, struct error *error)
 {
-    (void)json_object_set(restore->placed, field_text(pvc->volume, "node"),
-                          field_at(current, "status.shoal.node"));
+    json_object_set(restore->placed, field_text(pvc->volume, "node"),
+                    field_at(current, "status.shoal.node"));
     /* An earlier run was interrupted just after it had bound the PVC. */
     if (is_adopting(current))
         return patch_claim(restore, &pvc->key, ADOPTED_PATCH, error);
@@ -199,8 +199,8 @@ void volume_restore_plan(struct volume_restore *restore, struct backup_objects *
         struct error error = ERROR_INIT;
         if (!model_backup_is_claim(kind) || plan_claim(restore, object, &error) == 0)
             continue;
-        (void)error_prefix(&error, "pvc/%s in %s", key.name, key.namespace_name);
-        (void)cli_fail(restore->offsite->cli, &error);
+        error_prefix(&error, "pvc/%s in %s", key.name, key.namespace_name);
+        cli_fail(restore->offsite->cli, &error);
         object->is_handled = true;
         backup_objects_stop(objects, key.namespace_name);
     }
@@ -277,9 +277,8 @@ static json_t *choose_disk(const struct volume_restore *restore, const struct ba
         best_score = score + bonus;
     }
     if (best == NULL)
-        (void)error_set(error, ERROR_CONFLICT, "%s (%s); label or add a node, or use --node",
-                        wanted != NULL ? "cannot use that node" : "no node suits it",
-                        reason.message);
+        error_set(error, ERROR_CONFLICT, "%s (%s); label or add a node, or use --node",
+                  wanted != NULL ? "cannot use that node" : "no node suits it", reason.message);
     return best;
 }
 
@@ -318,10 +317,10 @@ static int restore_one(struct volume_restore *restore, const struct backup_objec
     json_decref(lines);
     if (result < 0)
         return -1;
-    (void)json_object_set_new(restore->placed, field_text(pvc->volume, "node"), json_string(node));
-    (void)json_object_set_new(disk, "availableBytes",
-                              json_integer(field_number(disk, "availableBytes", 0) -
-                                           field_number(snapshot, "sizeBytes", 0)));
+    json_object_set_new(restore->placed, field_text(pvc->volume, "node"), json_string(node));
+    json_object_set_new(disk, "availableBytes",
+                        json_integer(field_number(disk, "availableBytes", 0) -
+                                     field_number(snapshot, "sizeBytes", 0)));
     buf_printf(outcome, " on %s", node);
     return 0;
 }
@@ -355,8 +354,8 @@ static bool restore_and_report(struct volume_restore *restore, const struct back
     if (restored) {
         print(restore, &pvc->key, buf_text(&outcome));
     } else {
-        (void)error_prefix(&error, "pvc/%s in %s", pvc->key.name, pvc->key.namespace_name);
-        (void)cli_fail(restore->offsite->cli, &error);
+        error_prefix(&error, "pvc/%s in %s", pvc->key.name, pvc->key.namespace_name);
+        cli_fail(restore->offsite->cli, &error);
     }
     return restored;
 }
@@ -372,9 +371,9 @@ int volume_restore_run(struct volume_restore *restore, const struct backup_objec
             failed_count += !restore_and_report(restore, &objects->items[i], &disks);
     if (failed_count == 0)
         return CLI_OK;
-    (void)error_set(&error, ERROR_INVALID,
-                    "the data of %zu volume%s was not restored, and no pod starts without it; fix "
-                    "the errors and run the command again",
-                    failed_count, failed_count == 1 ? "" : "s");
+    error_set(&error, ERROR_INVALID,
+              "the data of %zu volume%s was not restored, and no pod starts without it; fix "
+              "the errors and run the command again",
+              failed_count, failed_count == 1 ? "" : "s");
     return cli_fail(restore->offsite->cli, &error);
 }

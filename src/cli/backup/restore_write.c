@@ -32,13 +32,13 @@ static const json_t *served_versions(const struct restore *restore, const char *
     for (size_t i = 0; i < json_array_size(versions) && !converts; i++) {
         const json_t *version = json_array_get(versions, i);
         if (field_true(version, "served"))
-            (void)json_array_insert_new(
-                served, field_true(version, "storage") ? 0 : json_array_size(served),
-                json_sprintf("%s/%s", field_text(definition, "spec.group"),
-                             field_text(version, "name")));
+            json_array_insert_new(served,
+                                  field_true(version, "storage") ? 0 : json_array_size(served),
+                                  json_sprintf("%s/%s", field_text(definition, "spec.group"),
+                                               field_text(version, "name")));
     }
     json_decref(definition);
-    (void)json_object_set_new(restore->versions, name, served);
+    json_object_set_new(restore->versions, name, served);
     return json_object_get(restore->versions, name);
 }
 
@@ -48,7 +48,7 @@ bool restore_use_served_version(const struct restore *restore, json_t *object)
     if (json_list_has(served, field_text(object, "apiVersion")))
         return true;
     if (json_array_size(served) > 0)
-        (void)json_object_set(object, "apiVersion", json_array_get(served, 0));
+        json_object_set(object, "apiVersion", json_array_get(served, 0));
     return !json_is_null(served);
 }
 
@@ -57,8 +57,8 @@ int restore_prepare(const struct restore *restore, const struct backup_object *o
 {
     *ret_json = json_deep_copy(object->json);
     json_t *metadata = json_object_get(*ret_json, "metadata");
-    (void)json_object_del(metadata, "deletionTimestamp");
-    (void)json_object_del(metadata, "deletionGracePeriodSeconds");
+    json_object_del(metadata, "deletionTimestamp");
+    json_object_del(metadata, "deletionGracePeriodSeconds");
     return restore_owners_resolve(restore, object->key.namespace_name, *ret_json, error);
 }
 
@@ -96,7 +96,7 @@ static int send_document(const struct restore *restore, struct client_request re
         request.path = buf_text(path);
         result = send_once(restore, &request, warns, &status, ret_changed, &ignored);
         if (result == 0) {
-            (void)error_prefix(error, "ignoring a violation of the current schema");
+            error_prefix(error, "ignoring a violation of the current schema");
             output_warning(restore->cli, error->message);
         }
     }
@@ -155,8 +155,8 @@ static int keep_builtin_class(const struct restore *restore, const struct backup
     *error = ERROR_INIT;
     const char *name = field_text(created, "spec.storageClassName");
     if (has_failed || (name[0] != '\0' && strcmp(name, MODEL_CLASS_BUILTIN) != 0))
-        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
-                                  json_string(MODEL_CLASS_BUILTIN));
+        json_object_set_new(json_object_get(json, "spec"), "storageClassName",
+                            json_string(MODEL_CLASS_BUILTIN));
     return 0;
 }
 
@@ -170,17 +170,16 @@ int restore_write(const struct restore *restore, const struct backup_object *obj
         return -1;
     if (current == NULL)
         return write_once(restore, object, json, false, dry_run, ret_changed, error);
-    (void)json_object_set_new(metadata, "uid", json_string(field_text(current, "metadata.uid")));
+    json_object_set_new(metadata, "uid", json_string(field_text(current, "metadata.uid")));
     if (!restore->overwrite) /* Who wrote a field makes no difference. */
-        (void)json_object_del(metadata, "managedFields");
+        json_object_del(metadata, "managedFields");
     /* A version can conflict with a change of the status, so it is sent only if it is required. */
     if (!kind->is_custom && !kind->defines_resource) {
         int result = write_once(restore, object, json, true, dry_run, ret_changed, error);
         if (result == 0 || strstr(error->message, "metadata.resourceVersion") == NULL)
             return result;
     }
-    (void)json_object_set(metadata, "resourceVersion",
-                          field_at(current, "metadata.resourceVersion"));
+    json_object_set(metadata, "resourceVersion", field_at(current, "metadata.resourceVersion"));
     return write_once(restore, object, json, true, dry_run, ret_changed, error);
 }
 
@@ -193,7 +192,7 @@ int restore_write_status(const struct restore *restore, const struct backup_obje
     json_auto_t *typed = json_copy(object->json);
     json_auto_t *patch = json_pack("[{s:s, s:s, s:O}]", "op", "add", "path", "/status", "value",
                                    json_object_get(object->status, "status"));
-    (void)json_object_update(typed, object->status);
+    json_object_update(typed, object->status);
     (void)restore_use_served_version(restore, typed);
     resource_path(catalog_add_stored(restore->cli, typed), object->key.namespace_name,
                   object->key.name, &path);

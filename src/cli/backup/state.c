@@ -59,7 +59,7 @@ static int download_to(struct client *client, const char *file, bool with_keys, 
     if (result == 0 && download.errnum != 0)
         result = error_set_errno(error, download.errnum, "cannot write %s", buf_text(&part));
     if (download.fd >= 0)
-        (void)close(download.fd);
+        close(download.fd);
     if (result == 0 && file_rename_new(buf_text(&part), file) != 0)
         result = error_set_errno(error, errno, "cannot write %s", file);
     if (result != 0)
@@ -88,13 +88,13 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
         result = download_to(client, file, with_keys, &error);
     if (result < 0)
         return cli_fail(cli, &error);
-    (void)fprintf(cli->io.out,
-                  with_keys ? "%s: saved this node's state with its keys; store it securely\n"
-                            : "%s: saved this node's state without keys; only a cluster with the "
-                              "keys can decrypt its Secrets\n",
-                  file);
+    fprintf(cli->io.out,
+            with_keys ? "%s: saved this node's state with its keys; store it securely\n"
+                      : "%s: saved this node's state without keys; only a cluster with the "
+                        "keys can decrypt its Secrets\n",
+            file);
     if (result > 0)
-        (void)fprintf(cli->io.err, "Warning: %s\n", error.message);
+        fprintf(cli->io.err, "Warning: %s\n", error.message);
     return result > 0 ? RESTORE_EXIT_SKIPPED : CLI_OK;
 }
 
@@ -197,7 +197,7 @@ static int run_state_repair(struct cli *cli, const struct cli_arguments *argumen
         result = cli->program->repair_offline(cli_value(arguments, "data-dir"),
                                               cli_flag(arguments, "accept-loss", false), &report,
                                               &error);
-    (void)fputs(buf_text(&report), cli->io.out);
+    fputs(buf_text(&report), cli->io.out);
     (void)fflush(cli->io.out);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }

@@ -239,17 +239,16 @@ static int exchange(struct replacement *replacement, struct error *error)
     int result = fill_temporary(replacement, error);
     output_progress(replacement->offsite.cli, "stopping its pods");
     if (result < 0)
-        (void)error_prefix(error, "its data is unchanged");
+        error_prefix(error, "its data is unchanged");
     else if ((result = adopt_volume(replacement, replacement->name, replacement->node,
                                     field_text(replacement->temporary, "spec.volumeName"),
                                     "&replace=true&exchange=true", error)) < 0)
-        (void)error_prefix(error,
-                           "it may have either the old or the new data; run the command again");
+        error_prefix(error, "it may have either the old or the new data; run the command again");
     output_progress_end(replacement->offsite.cli);
     struct error failure = ERROR_INIT;
     if (delete_claim(replacement, replacement->temporary, &failure) < 0) {
-        (void)error_prefix(&failure, "cannot delete the temporary pvc/%s",
-                           field_text(replacement->temporary, "metadata.name"));
+        error_prefix(&failure, "cannot delete the temporary pvc/%s",
+                     field_text(replacement->temporary, "metadata.name"));
         output_warning(replacement->offsite.cli, failure.message);
     }
     return result;
@@ -310,8 +309,8 @@ static int await_pods(const struct replacement *replacement, struct error *error
     }
     output_progress_end(replacement->offsite.cli);
     if (wanted_count > 0)
-        (void)fprintf(replacement->offsite.cli->io.out, "%zu pod%s ready with the restored data\n",
-                      wanted_count, wanted_count == 1 ? " is" : "s are");
+        fprintf(replacement->offsite.cli->io.out, "%zu pod%s ready with the restored data\n",
+                wanted_count, wanted_count == 1 ? " is" : "s are");
     return 0;
 }
 
@@ -396,7 +395,7 @@ static int run_volume_restore(struct cli *cli, const struct cli_arguments *argum
     replacement.name = without_kind(cli_operand(arguments, 0));
     int result = offsite_open(cli, arguments, &replacement.offsite, &error);
     if (result == 0 && (result = replace_data(&replacement, &error)) < 0)
-        (void)error_prefix(&error, "pvc/%s", replacement.name);
+        error_prefix(&error, "pvc/%s", replacement.name);
     output_progress_end(cli);
     offsite_close(&replacement.offsite);
     json_decref(replacement.claim);

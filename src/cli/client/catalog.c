@@ -51,8 +51,8 @@ static struct model_kind_info *add(struct cli *cli, const char *api_version, jso
     struct entry *entry = MEM_NEW(struct entry);
     struct model_kind_info *info = &entry->info;
     const size_t group_chars = strcspn(api_version, "/");
-    (void)json_object_set_new(resource, "apiVersion", json_string(api_version));
-    (void)json_object_set_new(resource, "group", json_stringn(api_version, group_chars));
+    json_object_set_new(resource, "apiVersion", json_string(api_version));
+    json_object_set_new(resource, "group", json_stringn(api_version, group_chars));
     entry->resource = resource;
     *info = model_kind_custom;
     info->api_version = field_text(resource, "apiVersion");

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "model/encoding/json_writer.h"
@@ -67,7 +68,7 @@ static void finish(struct client *client)
 {
     client->done = true;
     client->uploading = false;
-    (void)uv_timer_stop(&client->idle_timeout);
+    uv_timer_stop(&client->idle_timeout);
 }
 
 static void fail(struct client *client, const struct error *error)
@@ -81,12 +82,12 @@ static void on_idle_timeout(uv_timer_t *timer)
 {
     struct client *client = timer->data;
     struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_TIMEOUT,
-                    "the agent at %s has not responded for %u s; try another one with --context",
-                    client->address,
-                    (client->request->idle_timeout_ms ? client->request->idle_timeout_ms
-                                                      : CLIENT_IDLE_TIMEOUT_MS) /
-                        1000);
+    error_set(&error, ERROR_TIMEOUT,
+              "the agent at %s has not responded for %u s; try another one with --context",
+              client->address,
+              (client->request->idle_timeout_ms ? client->request->idle_timeout_ms
+                                                : CLIENT_IDLE_TIMEOUT_MS) /
+                  1000);
     drop_stream(client);
     fail(client, &error);
 }
@@ -95,8 +96,8 @@ static void restart_idle_timeout(struct client *client)
 {
     uint32_t limit_ms = client->request->idle_timeout_ms;
     if (limit_ms != CLIENT_IDLE_TIMEOUT_NEVER)
-        (void)uv_timer_start(&client->idle_timeout, on_idle_timeout,
-                             limit_ms != 0 ? limit_ms : CLIENT_IDLE_TIMEOUT_MS, 0);
+        uv_timer_start(&client->idle_timeout, on_idle_timeout,
+                       limit_ms != 0 ? limit_ms : CLIENT_IDLE_TIMEOUT_MS, 0);
 }
 
 /* ---- Receiving */
@@ -134,7 +135,7 @@ static void on_data(void *context, struct bytes data)
                            RESPONSE_BODY_BYTES_MAX >> 20);
     if (result < 0) {
         drop_stream(client);
-        (void)error_prefix(&error, "invalid response from %s", client->address);
+        error_prefix(&error, "invalid response from %s", client->address);
         fail(client, &error);
     } else if (client->hung_up) {
         drop_stream(client);
@@ -158,7 +159,7 @@ static void on_closed(void *context, const struct error *cause)
     if (cause != NULL) {
         fail(client, cause);
     } else if (http1_response_eof(&client->http, &error) < 0) {
-        (void)error_prefix(&error, "the agent at %s", client->address);
+        error_prefix(&error, "the agent at %s", client->address);
         fail(client, &error);
     } else {
         finish(client);
@@ -345,7 +346,7 @@ static void take_response(struct client *client, struct client_response *respons
     const struct http1_response *http = &client->http;
     const char *result = http1_response_header(http, "Shoal-Result", 0);
     *response = (struct client_response){.status = http->status};
-    (void)snprintf(response->result, sizeof(response->result), "%s", result != NULL ? result : "");
+    TEXT_COPY(response->result, result != NULL ? result : "");
     response->body = client->body;
     client->body = (struct buf){.limit_bytes = RESPONSE_BODY_BYTES_MAX};
     response->warnings = MEM_NEW_ARRAY(char *, HTTP1_HEADERS_MAX);
@@ -492,14 +493,14 @@ int client_response_check(const struct client_response *response, struct error *
     enum error_code code = code_of(response->status, reason != NULL ? reason : "");
     if (response->status == 401 &&
         (message == NULL || strchr(message, ':') == NULL)) /* No reason. */
-        (void)error_set(error, code,
-                        "the token has expired or was revoked; get a new one with `shoal "
-                        "kubeconfig`");
+        error_set(error, code,
+                  "the token has expired or was revoked; get a new one with `shoal "
+                  "kubeconfig`");
     else if (message != NULL)
-        (void)error_set(error, code, "%s", message);
+        error_set(error, code, "%s", message);
     else
-        (void)error_set(error, code, "the agent responded with HTTP status %d and no message",
-                        response->status);
+        error_set(error, code, "the agent responded with HTTP status %d and no message",
+                  response->status);
     return -1;
 }
 
@@ -588,29 +589,28 @@ static void on_pause_over(uv_timer_t *timer)
 
 void client_sleep(struct client *client, uint32_t duration_ms)
 {
-    (void)uv_timer_start(&client->pause, on_pause_over, duration_ms, 0);
+    uv_timer_start(&client->pause, on_pause_over, duration_ms, 0);
     while (uv_is_active((uv_handle_t *)&client->pause))
-        (void)uv_run(&client->loop, UV_RUN_ONCE);
+        uv_run(&client->loop, UV_RUN_ONCE);
 }
 
 static void on_signal(uv_signal_t *signal, int number)
 {
     struct client *client = signal->data;
     struct error error = ERROR_INIT;
-    (void)number;
     client->interrupted = true;
-    (void)uv_timer_stop(&client->pause);
+    uv_timer_stop(&client->pause);
     if (client->request == NULL || client->done)
         return;
-    (void)error_set(&error, ERROR_DENIED, "interrupted");
+    error_set(&error, ERROR_DENIED, "interrupted");
     drop_stream(client);
     fail(client, &error);
 }
 
 void client_catch_signals(struct client *client)
 {
-    (void)uv_signal_start(&client->signals[0], on_signal, SIGINT);
-    (void)uv_signal_start(&client->signals[1], on_signal, SIGTERM);
+    uv_signal_start(&client->signals[0], on_signal, SIGINT);
+    uv_signal_start(&client->signals[1], on_signal, SIGTERM);
 }
 
 bool client_is_interrupted(const struct client *client)
@@ -661,7 +661,7 @@ void client_free(struct client *client)
     uv_close((uv_handle_t *)&client->pause, NULL);
     for (size_t i = 0; i < 2; i++)
         uv_close((uv_handle_t *)&client->signals[i], NULL);
-    (void)uv_run(&client->loop, UV_RUN_DEFAULT);
+    uv_run(&client->loop, UV_RUN_DEFAULT);
     ASSERT(uv_loop_close(&client->loop) == 0);
     http1_response_fini(&client->http);
     buf_fini(&client->body);

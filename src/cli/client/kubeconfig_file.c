@@ -47,7 +47,7 @@ int kubeconfig_parse(const struct buf *text, json_t **ret_config, struct error *
     for (size_t i = 0; is_valid && i < LISTS_COUNT; i++) {
         const json_t *list = json_object_get(config, lists[i]);
         if (list == NULL || json_is_null(list))
-            (void)json_object_set_new(config, lists[i], json_array());
+            json_object_set_new(config, lists[i], json_array());
         else
             is_valid = json_is_array(list);
     }
@@ -72,8 +72,7 @@ static void resolve_path(json_t *object, const char *key, const char *file)
 {
     const char *path = field_text(object, key), *slash = strrchr(file, '/');
     if (path[0] != '\0' && path[0] != '/' && slash != NULL)
-        (void)json_object_set_new(object, key,
-                                  json_sprintf("%.*s/%s", (int)(slash - file), file, path));
+        json_object_set_new(object, key, json_sprintf("%.*s/%s", (int)(slash - file), file, path));
 }
 
 static int append_file(json_t *config, const char *path, struct error *error)
@@ -85,11 +84,11 @@ static int append_file(json_t *config, const char *path, struct error *error)
         JSON_ARRAY_FOREACH (entry, json_object_get(added, lists[i])) {
             resolve_path(json_object_get(entry, "cluster"), CA_FILE, path);
             resolve_path(json_object_get(entry, "user"), "tokenFile", path);
-            (void)json_array_append(json_object_get(config, lists[i]), entry);
+            json_array_append(json_object_get(config, lists[i]), entry);
         }
     if (field_text(config, "current-context")[0] == '\0')
-        (void)json_object_set_new(config, "current-context",
-                                  json_string(field_text(added, "current-context")));
+        json_object_set_new(config, "current-context",
+                            json_string(field_text(added, "current-context")));
     return 0;
 }
 
@@ -273,7 +272,7 @@ static void remove_entry(json_t *config, const char *list, const char *name)
     json_t *entries = json_object_get(config, list);
     for (size_t i = json_array_size(entries); i-- > 0;)
         if (strcmp(field_text(json_array_get(entries, i), "name"), name) == 0)
-            (void)json_array_remove(entries, i);
+            json_array_remove(entries, i);
 }
 
 /* Returns true if a merge added this context for a node. Other tools put slashes in names too, so
@@ -305,7 +304,7 @@ static json_t *copy_fields(const json_t *from, const char *const *keys)
     json_t *copy = json_object();
     for (; *keys != NULL; keys++)
         if (optional_text(from, *keys) != NULL)
-            (void)json_object_set(copy, *keys, json_object_get(from, *keys));
+            json_object_set(copy, *keys, json_object_get(from, *keys));
     return copy;
 }
 
@@ -316,13 +315,12 @@ static void add_context(json_t *config, json_t *name, const json_t *cluster, con
     static const char *const keys[] = {"server", CA_DATA, "tls-server-name", NULL};
     remove_entry(config, "clusters", json_text(name));
     remove_entry(config, "contexts", json_text(name));
-    (void)json_array_append_new(
+    json_array_append_new(
         json_object_get(config, "clusters"),
         json_pack("{s:O, s:o}", "name", name, "cluster", copy_fields(cluster, keys)));
-    (void)json_array_append_new(json_object_get(config, "contexts"),
-                                json_pack("{s:O, s:{s:O, s:s, s:s*}}", "name", name, "context",
-                                          "cluster", name, "user", user, "namespace",
-                                          namespace_name));
+    json_array_append_new(json_object_get(config, "contexts"),
+                          json_pack("{s:O, s:{s:O, s:s, s:s*}}", "name", name, "context", "cluster",
+                                    name, "user", user, "namespace", namespace_name));
     json_decref(name);
 }
 
@@ -355,10 +353,10 @@ json_t *kubeconfig_ssh_hosts(const json_t *config, const char *name)
 static void set_extension(json_t *cluster, const char *name, json_t *value)
 {
     if (!json_is_array(json_object_get(cluster, "extensions")))
-        (void)json_object_set_new(cluster, "extensions", json_array());
+        json_object_set_new(cluster, "extensions", json_array());
     remove_entry(cluster, "extensions", name);
-    (void)json_array_append_new(json_object_get(cluster, "extensions"),
-                                json_pack("{s:s, s:o}", "name", name, "extension", value));
+    json_array_append_new(json_object_get(cluster, "extensions"),
+                          json_pack("{s:s, s:o}", "name", name, "extension", value));
 }
 
 void kubeconfig_set_ssh_hosts(json_t *config, const char *name, json_t *hosts)
@@ -432,12 +430,12 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
             add_context(config, json_sprintf("%s/%s", name, field_text(entry, "name")), node, name,
                         namespace_name);
     }
-    (void)json_array_append_new(
-        json_object_get(config, "users"),
-        json_pack("{s:s, s:o}", "name", name, "user",
-                  logs_in ? login_plugin_write(&provider)
-                          : copy_fields(user, (const char *const[]){"token", NULL})));
-    (void)json_object_set_new(config, "current-context", json_string(name));
+    json_array_append_new(json_object_get(config, "users"),
+                          json_pack("{s:s, s:o}", "name", name, "user",
+                                    logs_in
+                                        ? login_plugin_write(&provider)
+                                        : copy_fields(user, (const char *const[]){"token", NULL})));
+    json_object_set_new(config, "current-context", json_string(name));
     return 0;
 }
 
@@ -454,7 +452,7 @@ int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *
         remove_merged(config, name);
         remove_entry(config, "clusters", name);
         remove_entry(config, "contexts", name);
-        (void)json_object_set(config, "current-context", previous);
+        json_object_set(config, "current-context", previous);
         return 0;
     }
     if (kubeconfig_merge(config, added, name, true, error) < 0)

@@ -155,12 +155,12 @@ static void print_issues(struct cli *cli, struct manifests *manifests,
         buf_auto_t plain = BUF_INIT;
         model_issue_format(&issues->items[i], name, &text);
         output_plain(&plain, buf_text(&text));
-        (void)fprintf(cli->io.err, "%s\n", buf_text(&plain));
+        fprintf(cli->io.err, "%s\n", buf_text(&plain));
         if (issues->items[i].warning)
             note_warning(manifests, &issues->items[i]);
     }
     if (issues->dropped_count > 0)
-        (void)fprintf(cli->io.err, "%s: and %zu more\n", name, issues->dropped_count);
+        fprintf(cli->io.err, "%s: and %zu more\n", name, issues->dropped_count);
 }
 
 static const struct manifest_object *find(const struct manifests *manifests,
@@ -211,8 +211,8 @@ static bool take_objects(struct cli *cli, struct manifests *manifests,
         struct error error = ERROR_INIT;
         struct model_object *object = &objects->items[i];
         if (check_object(manifests, object, namespace_wanted, &error) < 0) {
-            (void)fprintf(cli->io.err, "%s:%u:%u: %s\n", name, object->position.line,
-                          object->position.column, error.message);
+            fprintf(cli->io.err, "%s:%u:%u: %s\n", name, object->position.line,
+                    object->position.column, error.message);
             model_object_fini(object);
             good = false;
             continue;
@@ -235,7 +235,7 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     bool standard = strcmp(file, "-") == 0;
     if ((standard ? read_stream(cli->io.in, "stdin", &text, &error)
                   : read_manifest(file, &text, &error)) < 0) {
-        (void)cli_fail(cli, &error);
+        cli_fail(cli, &error);
         return false;
     }
     bool good = model_load(buf_text(&text), text.size_bytes, resource_namespace(arguments), NULL,
@@ -319,7 +319,7 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
     for (size_t i = 0; i < ret_manifests->files_count; i++)
         good = load_file(cli, ret_manifests, ret_manifests->files[i], arguments) && good;
     if (good && ret_manifests->count == 0) {
-        (void)error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
+        error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
         return cli_fail(cli, &error);
     }
     if (good && resolve_all_custom(cli, arguments, ret_manifests, &error) < 0)

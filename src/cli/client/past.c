@@ -20,12 +20,12 @@ int past_get(struct cli *cli, struct client *client, const struct past_query *qu
         return -1;
     const json_t *unavailable = field_at(response, "unavailable");
     if (json_array_size(unavailable) > 0)
-        (void)fprintf(cli->io.err, "Warning: the history of node %s%s is unavailable.\n",
-                      json_text(json_array_get(unavailable, 0)),
-                      json_array_size(unavailable) > 1 ? " and others" : "");
+        fprintf(cli->io.err, "Warning: the history of node %s%s is unavailable.\n",
+                json_text(json_array_get(unavailable, 0)),
+                json_array_size(unavailable) > 1 ? " and others" : "");
     if (field_true(response, "truncated"))
-        (void)fprintf(cli->io.err,
-                      "Warning: some warnings are left out. Name one object, or a shorter time.\n");
+        fprintf(cli->io.err,
+                "Warning: some warnings are left out. Name one object, or a shorter time.\n");
     *ret_items = json_incref(field_at(response, "items"));
     return 0;
 }

@@ -41,7 +41,7 @@ static int patch_one(struct cli *cli, struct client *client, const struct client
         output_warning(cli, response.warnings[i]);
     bool same = strcmp(response.result, "unchanged") == 0;
     if (result == 0)
-        (void)fprintf(cli->io.out, "%s %s%s\n", title, done, same ? " (unchanged)" : "");
+        fprintf(cli->io.out, "%s %s%s\n", title, done, same ? " (unchanged)" : "");
     client_response_fini(&response);
     return result;
 }
@@ -74,7 +74,7 @@ int patch_all_as(struct cli *cli, const struct cli_arguments *arguments, const c
             .json = patch,
         };
         if (patch_one(cli, client, &request, buf_text(&title), done, &error) < 0) {
-            (void)error_prefix(&error, "%s", buf_text(&title));
+            error_prefix(&error, "%s", buf_text(&title));
             code = cli_fail(cli, &error);
         }
     }

@@ -223,7 +223,7 @@ static json_t *sorted(const json_t *items)
         order[i] = json_array_get(items, i);
     qsort(order, count, sizeof(json_t *), by_name);
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append(result, order[i]);
+        json_array_append(result, order[i]);
     return result;
 }
 
@@ -232,8 +232,8 @@ static void add_types(const struct model_kind_info *kind, json_t *items)
 {
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_pack("{s:s, s:s}", "apiVersion", kind->api_version, "kind", kind->name);
-        (void)json_object_update(item, json_array_get(items, i));
-        (void)json_array_set_new(items, i, item);
+        json_object_update(item, json_array_get(items, i));
+        json_array_set_new(items, i, item);
     }
 }
 

@@ -32,7 +32,7 @@ static int create(struct cli *cli, const struct cli_arguments *arguments, json_t
                                   cli_value(arguments, "role"), "namespace",
                                   namespace_name != NULL ? namespace_name : "");
     if (ttl != NULL)
-        (void)json_object_set_new(body, "ttlSeconds", json_integer((json_int_t)(ttl_ms / 1000)));
+        json_object_set_new(body, "ttlSeconds", json_integer((json_int_t)(ttl_ms / 1000)));
     const struct client_request request = {
         .method = "POST", .path = ACCESS_PATH, .content_type = "application/json", .json = body};
     struct client_response response;
@@ -59,10 +59,9 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     cli_print(cli, field_text(reply, "token"));
     (void)fflush(cli->io.out);
-    (void)fprintf(
-        cli->io.err,
-        "This token is shown only once. To create a kubeconfig: shoal kubeconfig --access %s\n",
-        cli_operand(arguments, 0));
+    fprintf(cli->io.err,
+            "This token is shown only once. To create a kubeconfig: shoal kubeconfig --access %s\n",
+            cli_operand(arguments, 0));
     json_decref(reply);
     return CLI_OK;
 }
@@ -98,7 +97,7 @@ static void show_trusted(struct cli *cli, const json_t *items)
                    field_true(item, "suspended") ? " (suspended: can only view)" : "");
         table_cell(&table, TONE_NONE, "%s", field_text(item, "reason"));
     }
-    (void)fputc('\n', cli->io.out);
+    fputc('\n', cli->io.out);
     table_print(&table, cli, true);
 }
 

@@ -18,7 +18,7 @@ static int put_grant_object(struct client *client, const struct model_kind_info 
     buf_auto_t path = BUF_INIT;
     json_auto_t *reply = NULL;
     resource_path(kind, NULL, field_text(metadata, "name"), &path);
-    (void)json_object_set(object, "metadata", metadata);
+    json_object_set(object, "metadata", metadata);
     return client_call_json(client, "PUT", buf_text(&path), object, &reply, error);
 }
 
@@ -34,10 +34,10 @@ static int put_grant(struct cli *cli, struct client *client, const char *namespa
     if (resource_get(client, &model_kind_namespace, "", namespace_name, &owner, error) < 0)
         return -1;
     if (!namespace_is_builtin(namespace_name)) /* A later one of that name must not inherit it. */
-        (void)json_object_set_new(metadata, "ownerReferences",
-                                  json_pack("[{s:s, s:s, s:s, s:s}]", "apiVersion", "v1", "kind",
-                                            "Namespace", "name", namespace_name, "uid",
-                                            field_text(owner, "metadata.uid")));
+        json_object_set_new(metadata, "ownerReferences",
+                            json_pack("[{s:s, s:s, s:s, s:s}]", "apiVersion", "v1", "kind",
+                                      "Namespace", "name", namespace_name, "uid",
+                                      field_text(owner, "metadata.uid")));
     json_t *role =
         json_pack("{s:[{s:[s], s:[s], s:[s], s:[s]}]}", "rules", "apiGroups", MODEL_GRANT_GROUP,
                   "resources", resource, "resourceNames", value, "verbs", MODEL_GRANT_VERB);

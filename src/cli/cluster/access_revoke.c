@@ -57,8 +57,8 @@ static int find_leftovers(struct client *client, const json_t *revocation, struc
     const char *scope = user[0] != '\0' ? "" : field_text(revocation, "namespace");
     json_auto_t *users = json_pack("[s, O*]", name, field_at(revocation, "alias"));
     if (strcmp(field_text(revocation, "name"), name) != 0)
-        (void)json_array_append(users, field_at(revocation, "name"));
-    (void)json_array_extend(users, field_at(revocation, "ended"));
+        json_array_append(users, field_at(revocation, "name"));
+    json_array_extend(users, field_at(revocation, "ended"));
     JSON_ARRAY_FOREACH (credential, field_at(revocation, "remaining")) {
         buf_auto_t title = BUF_INIT;
         buf_printf(&title, "credential/%s", json_text(credential));
@@ -120,14 +120,14 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     if (!is_dry_run)
         cli_print(cli, "revoked; all nodes will reject it within a few seconds");
     if (field_at(plan, "user") != NULL)
-        (void)fprintf(cli->io.out,
-                      "This applies to the identity provider's user %s. Check the spelling, and "
-                      "disable the user at the provider, or they can log in again.\n",
-                      field_text(plan, "user"));
+        fprintf(cli->io.out,
+                "This applies to the identity provider's user %s. Check the spelling, and "
+                "disable the user at the provider, or they can log in again.\n",
+                field_text(plan, "user"));
     print_names(cli, "Credentials that end with it: ", field_at(plan, "ended"));
     print_names(cli, "Credentials that lose some tokens: ", field_at(plan, "reduced"));
     if (listing.code != ERROR_NONE) {
-        (void)error_prefix(&listing, "cannot list what the user leaves behind");
+        error_prefix(&listing, "cannot list what the user leaves behind");
         return cli_fail(cli, &listing);
     }
     table_print_or(&table, cli, cli->io.out, "No workload or binding names this user.");

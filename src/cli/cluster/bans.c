@@ -46,12 +46,12 @@ static void warn_of_volumes(struct cli *cli, struct client *client, const char *
     (void)volume_claims_on(client, node, &claims, &ignored);
     JSON_ARRAY_FOREACH (claim, claims) {
         bool has_replica = volume_replica_node(claim) != NULL;
-        (void)fprintf(cli->io.err,
-                      "Warning: the only %scopy of persistentvolumeclaim %s/%s is on %s; its pods "
-                      "wait until that node is unbanned%s\n",
-                      has_replica ? "current " : "", field_text(claim, "metadata.namespace"),
-                      field_text(claim, "metadata.name"), node,
-                      has_replica ? ", or the volume fails over to its replica" : "");
+        fprintf(cli->io.err,
+                "Warning: the only %scopy of persistentvolumeclaim %s/%s is on %s; its pods "
+                "wait until that node is unbanned%s\n",
+                has_replica ? "current " : "", field_text(claim, "metadata.namespace"),
+                field_text(claim, "metadata.name"), node,
+                has_replica ? ", or the volume fails over to its replica" : "");
     }
 }
 

@@ -27,17 +27,16 @@ static void print_addresses(const struct cli *cli, const json_t *servers, const 
     FILE *out = cli->io.out;
     const char *forwarded = cli_target_forwarded_address(cli);
     const json_t *items = field_at(servers, "items");
-    (void)fprintf(out,
-                  "To log in as %s, open this link within five minutes. It works once.\n\n"
-                  "  https://%s/dashboard/#login=%s\n\n"
-                  "Others log in on any node with a token from `shoal access create`:\n\n",
-                  field_text(link, "user"),
-                  forwarded != NULL ? forwarded : preferred_address(servers),
-                  field_text(link, "token"));
+    fprintf(out,
+            "To log in as %s, open this link within five minutes. It works once.\n\n"
+            "  https://%s/dashboard/#login=%s\n\n"
+            "Others log in on any node with a token from `shoal access create`:\n\n",
+            field_text(link, "user"), forwarded != NULL ? forwarded : preferred_address(servers),
+            field_text(link, "token"));
     for (size_t i = 0; i < json_array_size(items) && i < NODES_SHOWN_MAX; i++)
-        (void)fprintf(out, "  https://%s/dashboard/ (%s)\n",
-                      field_text(json_array_get(items, i), "address"),
-                      field_text(json_array_get(items, i), "name"));
+        fprintf(out, "  https://%s/dashboard/ (%s)\n",
+                field_text(json_array_get(items, i), "address"),
+                field_text(json_array_get(items, i), "name"));
 }
 
 static int run(struct cli *cli, const struct cli_arguments *arguments)

@@ -119,9 +119,9 @@ static void print_progress(struct draining *draining, const json_t *pod, const c
     const char *before = json_string_value(json_object_get(draining->reported, uid));
     if (before != NULL && strcmp(before, what) == 0)
         return;
-    (void)fprintf(out, "%s\n", what);
+    fprintf(out, "%s\n", what);
     (void)fflush(out);
-    (void)json_object_set_new(draining->reported, uid, json_string(what));
+    json_object_set_new(draining->reported, uid, json_string(what));
 }
 
 /* Reports a blocked eviction, preferring the budget's explanation to the generic message. */
@@ -142,8 +142,8 @@ static char *eviction_of(const json_t *pod, long grace_s)
         json_pack("{s:s, s:s, s:{s:s}, s:{}}", "apiVersion", "policy/v1", "kind", "Eviction",
                   "metadata", "name", field_text(pod, "metadata.name"), "deleteOptions");
     if (grace_s >= 0)
-        (void)json_object_set_new(json_object_get(eviction, "deleteOptions"), "gracePeriodSeconds",
-                                  json_integer(grace_s));
+        json_object_set_new(json_object_get(eviction, "deleteOptions"), "gracePeriodSeconds",
+                            json_integer(grace_s));
     return json_dumps(eviction, JSON_COMPACT);
 }
 
@@ -218,11 +218,11 @@ static int check_vote(const struct drain *drain, const char *node, struct error 
     if (field_true(voter, "handsOver"))
         return error_set(error, ERROR_UNAVAILABLE, "its vote has not moved to another node");
     if (field_true(voter, "essential"))
-        (void)fprintf(drain->cli->io.err,
-                      "Warning: no other node can take the vote of %s, because they are down, "
-                      "cordoned or unhealthy. "
-                      "While it is off, pods with leases stop and most writes fail.\n",
-                      node);
+        fprintf(drain->cli->io.err,
+                "Warning: no other node can take the vote of %s, because they are down, "
+                "cordoned or unhealthy. "
+                "While it is off, pods with leases stop and most writes fail.\n",
+                node);
     return voter != NULL || json_array_size(voters) == 0
                ? 0
                : client_get(drain->client, DEFAULT_LEASES, &leases, error);
@@ -235,8 +235,8 @@ static int await_vote(const struct drain *drain, const char *node, struct error 
         if (check_vote(drain, node, &delay) == 0)
             return 0;
         if (delay.code == ERROR_DENIED) {
-            (void)fprintf(drain->cli->io.err,
-                          "Warning: not waiting for the node's vote to move: %s\n", delay.message);
+            fprintf(drain->cli->io.err, "Warning: not waiting for the node's vote to move: %s\n",
+                    delay.message);
             return 0;
         }
         if (delay.code != ERROR_UNAVAILABLE || client_now_ms(drain->client) >= drain->until_ms)
@@ -268,7 +268,7 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
     if (result == 0 && drain->budgets == NULL)
         result = await_vote(drain, node, error);
     if (result == 0 && drain->budgets == NULL)
-        (void)fprintf(drain->cli->io.out, "node/%s drained\n", node);
+        fprintf(drain->cli->io.out, "node/%s drained\n", node);
     buf_fini(&draining.wait);
     json_decref(draining.reported);
     json_decref(draining.pods);

@@ -77,8 +77,8 @@ static void describe_replica_waits(const struct drain *drain, const char *node,
                                     : "is waiting for a complete replica",
                    obstacle != NULL ? obstacle : delay);
         if (json_object_get(printed, buf_text(&line)) == NULL)
-            (void)fprintf(drain->cli->io.out, "%s\n", buf_text(&line));
-        (void)json_object_set_new(printed, buf_text(&line), json_true());
+            fprintf(drain->cli->io.out, "%s\n", buf_text(&line));
+        json_object_set_new(printed, buf_text(&line), json_true());
         if (obstacle == NULL && ret_wait->size_bytes == 0)
             buf_append_text(ret_wait, buf_text(&line));
     }
@@ -97,8 +97,8 @@ int drain_await_replicas(const struct drain *drain, const char *node, const json
             resource_list(drain->client, &model_kind_persistentvolumeclaim, NULL, &claims, error);
         describe_replica_waits(drain, node, claims, pods, printed, &wait);
         if (result < 0 && error->code == ERROR_DENIED) {
-            (void)fprintf(drain->cli->io.err,
-                          "Warning: not waiting for the replicas of volumes: %s\n", error->message);
+            fprintf(drain->cli->io.err, "Warning: not waiting for the replicas of volumes: %s\n",
+                    error->message);
             *error = ERROR_INIT;
             result = 0;
         }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "confirm.h"
 #include "model/encoding/json_field.h"
@@ -93,7 +94,7 @@ static const json_t *find_state(const json_t *ring, const char *state)
 static void print(struct cli *cli, const char *before, int64_t id, const char *after)
 {
     char line[160];
-    (void)snprintf(line, sizeof(line), "%s%lld%s", before, (long long)id, after);
+    TEXT_FORMAT(line, "%s%lld%s", before, (long long)id, after);
     cli_print(cli, line);
 }
 
@@ -216,11 +217,11 @@ static int fail(const struct rotation *rotation)
     output_progress_end(rotation->cli);
     int code = cli_fail(rotation->cli, rotation->error);
     if (rotation->is_unfinished)
-        (void)fputs("The rotation is not finished, so the old keys may still be accepted. Run "
-                    "`shoal key rotate`\n"
-                    "again. If your kubeconfig file no longer works, run it as root "
-                    "on a node.\n",
-                    rotation->cli->io.err);
+        fputs("The rotation is not finished, so the old keys may still be accepted. Run "
+              "`shoal key rotate`\n"
+              "again. If your kubeconfig file no longer works, run it as root "
+              "on a node.\n",
+              rotation->cli->io.err);
     return code;
 }
 
@@ -287,8 +288,8 @@ static void await_overlap(struct rotation *rotation, const json_t *ring, uint64_
     const uint64_t passed_ms = (uint64_t)field_number(ring, "authorities.signingForMs", 0);
     if (passed_ms >= overlap_ms)
         return;
-    (void)fprintf(rotation->cli->io.err, "Waiting %llu s for pods to reload their tokens.\n",
-                  (unsigned long long)(overlap_ms - passed_ms + 999) / 1000);
+    fprintf(rotation->cli->io.err, "Waiting %llu s for pods to reload their tokens.\n",
+            (unsigned long long)(overlap_ms - passed_ms + 999) / 1000);
     client_sleep(rotation->client, (uint32_t)(overlap_ms - passed_ms));
 }
 

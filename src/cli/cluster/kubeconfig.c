@@ -12,6 +12,7 @@
 
 #include "access.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/kubeconfig_file.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -67,13 +68,13 @@ static void add_server(struct file *file, const char *name, json_t *server, cons
     json_t *context = json_pack("{s:s, s:s}", "cluster", name, "user", file->user);
     kubeconfig_set_cluster_id(cluster, file->cluster_id);
     if (tls_name != NULL)
-        (void)json_object_set_new(cluster, "tls-server-name", json_string(tls_name));
+        json_object_set_new(cluster, "tls-server-name", json_string(tls_name));
     if (file->namespace_name[0] != '\0')
-        (void)json_object_set_new(context, "namespace", json_string(file->namespace_name));
-    (void)json_array_append_new(file->clusters,
-                                json_pack("{s:s, s:o}", "name", name, "cluster", cluster));
-    (void)json_array_append_new(file->contexts,
-                                json_pack("{s:s, s:o}", "name", name, "context", context));
+        json_object_set_new(context, "namespace", json_string(file->namespace_name));
+    json_array_append_new(file->clusters,
+                          json_pack("{s:s, s:o}", "name", name, "cluster", cluster));
+    json_array_append_new(file->contexts,
+                          json_pack("{s:s, s:o}", "name", name, "context", context));
 }
 
 /* Returns a new reference to the kubeconfig, and takes ownership of `user`. If `dns_name` is NULL,
@@ -149,10 +150,10 @@ static int generate(struct cli *cli, const struct cli_arguments *arguments, bool
     if (result == 0) {
         *ret_config = compose(access, json_pack("{s:s}", "token", field_text(access, "token")),
                               servers, cli_value(arguments, "dns-name"));
-        (void)fprintf(cli->io.err,
-                      "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
-                      field_text(access, "name"), field_text(access, "role"),
-                      field_text(access, "expires"), field_text(access, "name"));
+        fprintf(cli->io.err,
+                "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
+                field_text(access, "name"), field_text(access, "role"),
+                field_text(access, "expires"), field_text(access, "name"));
     }
     return result;
 }
@@ -232,8 +233,7 @@ int kubeconfig_find_destination(struct cli *cli, const char *into, struct buf *p
         buf_clear(path);
         buf_append_text(path, resolved);
     } else if (slash != NULL) {
-        (void)snprintf(resolved, sizeof(resolved), "%.*s", (int)(slash - buf_text(path)),
-                       buf_text(path));
+        TEXT_FORMAT(resolved, "%.*s", (int)(slash - buf_text(path)), buf_text(path));
         (void)mkdir(resolved, 0700);
     }
     return 0;
@@ -293,7 +293,7 @@ int cli_set_temporary_context(struct cli *cli, const char *path, const char *nam
     if (text != NULL && kubeconfig_parse(text, &added, error) < 0)
         return -1;
     if (added != NULL)
-        (void)json_object_set_new(added, "current-context", json_string(SHARED_NAME));
+        json_object_set_new(added, "current-context", json_string(SHARED_NAME));
     (void)kubeconfig_find_destination(cli, path, &file);
     const struct kubeconfig_change change = {.name = name, .added = added, .is_temporary = true};
     return kubeconfig_merge_file(buf_text(&file), &change, error);
@@ -318,7 +318,7 @@ static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "--name may contain only letters, digits and .-_@");
     int result = kubeconfig_find_destination(cli, cli_value(arguments, "into"), &path);
     if (result < 0)
-        (void)error_set(&error, ERROR_INVALID, "$HOME is not set; name the file with --into");
+        error_set(&error, ERROR_INVALID, "$HOME is not set; name the file with --into");
     else
         result = has_file ? read_input(cli, cli_operand(arguments, 0), &added, &error)
                           : generate(cli, arguments, false, &added, &error);
@@ -327,8 +327,7 @@ static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
     if (result == 0)
         result = kubeconfig_merge_file(buf_text(&path), &change, &error);
     if (result == 0)
-        (void)fprintf(cli->io.out, "The current context of %s is now \"%s\".\n", buf_text(&path),
-                      name);
+        fprintf(cli->io.out, "The current context of %s is now \"%s\".\n", buf_text(&path), name);
     return result == 0 ? CLI_OK : cli_fail(cli, &error);
 }
 

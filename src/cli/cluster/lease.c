@@ -90,12 +90,11 @@ static void show_voters(struct cli *cli, const json_t *roster)
         buf_append_text(&text, i > 0 ? ", " : "");
         output_plain(&text, json_text(json_array_get(voters, i)));
     }
-    (void)fprintf(cli->io.out,
-                  "\n"
-                  "Voters: %s (%zu of %zu must respond; epoch %lld%s)\n",
-                  buf_text(&text), count / 2 + 1, count,
-                  (long long)field_number(roster, "epoch", 0),
-                  json_array_size(field_at(roster, "next")) > 0 ? ", being changed" : "");
+    fprintf(cli->io.out,
+            "\n"
+            "Voters: %s (%zu of %zu must respond; epoch %lld%s)\n",
+            buf_text(&text), count / 2 + 1, count, (long long)field_number(roster, "epoch", 0),
+            json_array_size(field_at(roster, "next")) > 0 ? ", being changed" : "");
 }
 
 static void show_list(struct cli *cli, const json_t *list, bool namespaces)
@@ -108,7 +107,7 @@ static void show_list(struct cli *cli, const json_t *list, bool namespaces)
     JSON_ARRAY_FOREACH (item, items)
         add_row(item, namespaces, &table);
     if (table_is_empty(&table))
-        (void)fprintf(cli->io.out, "No leases%s.\n", namespaces ? "" : " in this namespace");
+        fprintf(cli->io.out, "No leases%s.\n", namespaces ? "" : " in this namespace");
     else
         table_print(&table, cli, true);
     show_voters(cli, field_at(list, "roster"));
@@ -146,18 +145,18 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
         percent_append(&path, "&off-for-good=", off);
     const struct client_request request = {.method = "POST", .path = buf_text(&path)};
     if (off == NULL && !cli_flag(arguments, "voters-are-lost", false)) {
-        (void)error_set(&error, ERROR_INVALID,
-                        "this makes the agent's node the only voter on leases. State known only "
-                        "to the other voters is lost, and a holder may still rely on a lease "
-                        "they granted. Make sure that they are permanently down, wait for the "
-                        "longest lease to expire, then pass --voters-are-lost");
+        error_set(&error, ERROR_INVALID,
+                  "this makes the agent's node the only voter on leases. State known only "
+                  "to the other voters is lost, and a holder may still rely on a lease "
+                  "they granted. Make sure that they are permanently down, wait for the "
+                  "longest lease to expire, then pass --voters-are-lost");
         return cli_fail(cli, &error);
     }
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         client_call(client, &request, NULL, &error) < 0)
         return cli_fail(cli, &error);
-    (void)fprintf(cli->io.out, "This node is now the only voter on leases. Other nodes become "
-                               "voters once they are stable.\n");
+    fprintf(cli->io.out, "This node is now the only voter on leases. Other nodes become "
+                         "voters once they are stable.\n");
     return CLI_OK;
 }
 

@@ -36,13 +36,13 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
     if (result == 0 && moves) {
         result = volume_move_all(mover, field_text(response, "node"), &failure);
         if (result < 0 && keeps)
-            (void)cli_fail(mover->cli, &failure);
+            cli_fail(mover->cli, &failure);
         json_decref(response);
         response = NULL;
         if (result == 0 || keeps)
             result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
     } else if (result < 0) {
-        (void)error_prefix(
+        error_prefix(
             &failure,
             "cannot check for volumes on the node (use --keep-volumes to skip this check)");
     }
@@ -50,8 +50,8 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
         result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(response, "refusal"));
     const json_t *volumes = field_at(response, "volumes");
     for (size_t i = 0; i < json_array_size(volumes) && keeps; i++)
-        (void)fprintf(mover->cli->io.err, "Warning: %s stays on this node's disk\n",
-                      json_text(json_array_get(volumes, i)));
+        fprintf(mover->cli->io.err, "Warning: %s stays on this node's disk\n",
+                json_text(json_array_get(volumes, i)));
     json_decref(response);
     if (result == 0 || keeps)
         return 0;

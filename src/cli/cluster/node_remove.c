@@ -20,8 +20,8 @@ static int confirm_stranded(struct cli *cli, const struct cli_arguments *argumen
                             const json_t *causes, struct error *error)
 {
     JSON_ARRAY_FOREACH (cause, causes)
-        (void)fprintf(cli->io.err, "Warning: %s.\n", field_text(cause, "message"));
-    (void)fputs("Data on the node's disk stays there, and is lost with that disk.\n", cli->io.err);
+        fprintf(cli->io.err, "Warning: %s.\n", field_text(cause, "message"));
+    fputs("Data on the node's disk stays there, and is lost with that disk.\n", cli->io.err);
     return cli_confirm(cli, arguments, error);
 }
 
@@ -44,8 +44,8 @@ static int run_node_remove(struct cli *cli, const struct cli_arguments *argument
                     json_pack("{s:{s:s}}", "preconditions", "uid", field_text(plan, "details.uid")),
                     &status, &error) == 0;
     if (is_removed)
-        (void)fprintf(cli->io.out, "node/%s removed; it rejoins if its agent starts again\n",
-                      field_text(status, "details.name"));
+        fprintf(cli->io.out, "node/%s removed; it rejoins if its agent starts again\n",
+                field_text(status, "details.name"));
     json_decref(status);
     json_decref(plan);
     return is_removed ? CLI_OK : cli_fail(cli, &error);

@@ -7,7 +7,7 @@
 static void print_all(FILE *out, json_t *lines)
 {
     JSON_OBJECT_FOREACH (line, note, lines)
-        (void)fprintf(out, "%s\n", line);
+        fprintf(out, "%s\n", line);
 }
 
 static bool has_one_format(json_t *lines)
@@ -28,17 +28,17 @@ static size_t print_kind(FILE *out, const char *kind, json_t *lines)
     const char *heading = is_first ? "\n  Likewise: " : "\n  See: ";
     size_t count = 0;
     if (!is_first)
-        (void)fprintf(out, "note: %s", kind);
+        fprintf(out, "note: %s", kind);
     JSON_OBJECT_FOREACH (line, note, lines) {
         if (is_first)
-            (void)fputs(line, out);
+            fputs(line, out);
         else if (count++ < LISTED_FIELDS_MAX)
-            (void)fprintf(out, "%s%s", count == 1 ? heading : ", ", field_text(note, "field"));
+            fprintf(out, "%s%s", count == 1 ? heading : ", ", field_text(note, "field"));
         is_first = false;
     }
     if (count > LISTED_FIELDS_MAX)
-        (void)fprintf(out, " and %zu more", count - LISTED_FIELDS_MAX);
-    (void)fputc('\n', out);
+        fprintf(out, " and %zu more", count - LISTED_FIELDS_MAX);
+    fputc('\n', out);
     return count;
 }
 
@@ -55,6 +55,6 @@ void compose_project_print_notes(const struct compose_project *project, bool is_
             omitted_count += print_kind(source->err, kind, lines);
     }
     if (!is_verbose && omitted_count > 0)
-        (void)fprintf(source->err, "Add --verbose to show %zu more note%s.\n", omitted_count,
-                      omitted_count == 1 ? "" : "s");
+        fprintf(source->err, "Add --verbose to show %zu more note%s.\n", omitted_count,
+                omitted_count == 1 ? "" : "s");
 }

@@ -80,7 +80,7 @@ void compose_project_print_model(const struct compose_project *project, FILE *ou
 {
     json_auto_t *escaped = escape_model(project->model);
     (void)json_dumpf(escaped, out, JSON_INDENT(2) | JSON_SORT_KEYS | JSON_REAL_PRECISION(15));
-    (void)fputc('\n', out);
+    fputc('\n', out);
 }
 
 static bool has_service_named(json_t *services, const char *workload_name)

@@ -144,7 +144,7 @@ struct compose_project *compose_project_restore(const char *label, const json_t 
     project->services = MEM_NEW_ARRAY(struct compose_service, json_object_size(services) + 1);
     while ((entry = next_to_restore(services)) != NULL) {
         restore_service(project, entry, order);
-        (void)json_object_del(services, field_text(entry, "service"));
+        json_object_del(services, field_text(entry, "service"));
     }
     json_decref(services);
     json_decref(order);

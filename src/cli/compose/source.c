@@ -109,7 +109,7 @@ format_message(const struct compose_source *source, const struct model_path *pat
                const char *label, struct buf *line, const char *format, va_list arguments)
 {
     char message[ERROR_MESSAGE_BYTES_MAX];
-    (void)vsnprintf(message, sizeof(message), format, arguments);
+    vsnprintf(message, sizeof(message), format, arguments);
     locate(source, path, line);
     buf_append_text(line, label);
     model_path_format(path, line);
@@ -131,9 +131,9 @@ json_t *source_error(struct compose_source *source, const struct model_path *pat
     if (has_key(source->errors, buf_text(&line)))
         return NULL;
     put(source->errors, buf_text(&line), json_null());
-    (void)fprintf(source->err, "%s\n", buf_text(&line));
+    fprintf(source->err, "%s\n", buf_text(&line));
     if (json_object_size(source->errors) == MESSAGES_MAX)
-        (void)fputs("further errors are omitted\n", source->err);
+        fputs("further errors are omitted\n", source->err);
     return NULL;
 }
 

@@ -10,13 +10,13 @@
 /* Sets a key, unless `value` is NULL. */
 static inline void put(json_t *object, const char *key, json_t *value)
 {
-    (void)json_object_set_new(object, key, value);
+    json_object_set_new(object, key, value);
 }
 
 /* Appends an item, unless `value` is NULL. */
 static inline void push(json_t *list, json_t *value)
 {
-    (void)json_array_append_new(list, value);
+    json_array_append_new(list, value);
 }
 
 /* Sets a key that is missing or null, and returns the key's value. */

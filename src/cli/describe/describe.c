@@ -40,17 +40,16 @@ void describe_format(const struct describe *describe, const char *name, const ch
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     output_plain(&plain, buf_text(&text));
-    (void)fprintf(describe->cli->io.out, "%*s%s%s%*s %s\n", (int)(2 * describe->depth), "", name,
-                  name[0] != '\0' ? ":" : " ", (int)(used < NAME_COLUMN ? NAME_COLUMN - used : 0),
-                  "", buf_text(&plain));
+    fprintf(describe->cli->io.out, "%*s%s%s%*s %s\n", (int)(2 * describe->depth), "", name,
+            name[0] != '\0' ? ":" : " ", (int)(used < NAME_COLUMN ? NAME_COLUMN - used : 0), "",
+            buf_text(&plain));
 }
 
 void describe_heading(const struct describe *describe, const char *name)
 {
     buf_auto_t plain = BUF_INIT;
     output_plain(&plain, name);
-    (void)fprintf(describe->cli->io.out, "%*s%s:\n", (int)(2 * describe->depth), "",
-                  buf_text(&plain));
+    fprintf(describe->cli->io.out, "%*s%s:\n", (int)(2 * describe->depth), "", buf_text(&plain));
 }
 
 void describe_pairs(const struct describe *describe, const char *name, json_t *pairs,
@@ -273,11 +272,11 @@ static int describe_resource(const struct describe *describe, const struct resou
                               resource->name, &object, error);
         objects = json_array();
         if (result == 0)
-            (void)json_array_append_new(objects, object);
+            json_array_append_new(objects, object);
     }
     for (size_t i = 0; result == 0 && i < json_array_size(objects); i++) {
         if ((*shown_count)++ > 0)
-            (void)fputs("\n\n", describe->cli->io.out);
+            fputs("\n\n", describe->cli->io.out);
         result = describe_one(describe, resource->kind, json_array_get(objects, i), error);
     }
     return result;
@@ -302,7 +301,7 @@ static int run_describe(struct cli *cli, const struct cli_arguments *arguments)
                               &error) < 0)
             code = cli_fail(cli, &error);
     if (code == CLI_OK && shown_count == 0)
-        (void)fprintf(cli->io.err, "No resources found.\n");
+        fprintf(cli->io.err, "No resources found.\n");
     resources_fini(&resources);
     return code;
 }

@@ -251,7 +251,6 @@ int describe_namespace(const struct describe *describe, const json_t *object, st
 int describe_secret(const struct describe *describe, const json_t *object, struct error *error)
 {
     struct describe deeper = *describe;
-    (void)error;
     describe_metadata(describe, object);
     describe_line(describe, "Type", field_text(object, "type"));
     describe_heading(describe, "Data");
@@ -272,7 +271,7 @@ int describe_plain(const struct describe *describe, const json_t *object, struct
     json_auto_t *rest = json_deep_copy(object);
     describe_metadata(describe, object);
     for (size_t i = 0; i < sizeof(reported) / sizeof(reported[0]); i++)
-        (void)json_object_del(rest, reported[i]);
-    (void)fputc('\n', describe->cli->io.out);
+        json_object_del(rest, reported[i]);
+    fputc('\n', describe->cli->io.out);
     return json_object_size(rest) > 0 ? output_document(describe->cli, rest, true, error) : 0;
 }

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "describe.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -23,7 +24,7 @@ static void add_duration(const json_t *step, wall_ms_t now_wall_ms, struct table
     const char *end = field_text(step, "completionTime");
     if (timestamp_parse(field_text(step, "startTime"), &start_ms) &&
         (end[0] == '\0' || timestamp_parse(end, &end_ms)))
-        (void)duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text);
+        duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text);
     table_cell(table, TONE_NONE, "%s", text);
 }
 
@@ -74,7 +75,7 @@ static void print_results(const struct describe *describe, const json_t *step)
     for (size_t i = 0; i < json_array_size(results); i++) {
         buf_auto_t text = BUF_INIT;
         char index[24];
-        (void)snprintf(index, sizeof(index), "%zu", i);
+        TEXT_FORMAT(index, "%zu", i);
         put_outputs(json_array_get(results, i), &text);
         describe_line(&deeper, index, buf_text(&text));
     }
@@ -84,10 +85,8 @@ int describe_pipelinerun(const struct describe *describe, const json_t *run, str
 {
     const json_t *parameters = field_at(run, "spec.parameters");
     json_auto_t *pairs = json_object();
-    (void)error;
     JSON_ARRAY_FOREACH (parameter, parameters)
-        (void)json_object_set(pairs, field_text(parameter, "name"),
-                              json_object_get(parameter, "value"));
+        json_object_set(pairs, field_text(parameter, "name"), json_object_get(parameter, "value"));
     describe_line(describe, "Name", field_text(run, "metadata.name"));
     describe_line(describe, "Namespace", field_text(run, "metadata.namespace"));
     describe_line(describe, "Pipeline", field_text(run, "spec.pipeline"));

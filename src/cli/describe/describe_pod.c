@@ -120,7 +120,6 @@ int describe_pod(const struct describe *describe, const json_t *pod, struct erro
     struct pod_state state;
     const char *node = field_text(pod, "spec.nodeName");
     const char *message = pod_state_message(pod);
-    (void)error;
     pod_state_of(pod, describe->cli->io.now_wall_ms(), &state);
     describe_line(describe, "Name", field_text(pod, "metadata.name"));
     describe_line(describe, "Namespace", field_text(pod, "metadata.namespace"));

@@ -185,10 +185,10 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     if (watching)
         result = watch(events, field_text(found, "metadata.resourceVersion"), &error);
     else if (count == 0)
-        (void)fprintf(events->cli->io.err, "No events found%s%s%s.\n",
-                      events->namespace_name != NULL ? " in " : "",
-                      events->namespace_name != NULL ? events->namespace_name : "",
-                      events->namespace_name != NULL ? " namespace" : "");
+        fprintf(events->cli->io.err, "No events found%s%s%s.\n",
+                events->namespace_name != NULL ? " in " : "",
+                events->namespace_name != NULL ? events->namespace_name : "",
+                events->namespace_name != NULL ? " namespace" : "");
     json_decref(found);
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;
 }
@@ -204,7 +204,7 @@ static int run_past(struct events *events, const struct cli_arguments *arguments
         return cli_fail(events->cli, &error);
     events->name = NULL; /* The nodes have selected them, and know the owners of deleted pods. */
     if (show(events, items, SIZE_MAX / 2) == 0)
-        (void)fprintf(events->cli->io.err, "No warnings found.\n");
+        fprintf(events->cli->io.err, "No warnings found.\n");
     return CLI_OK;
 }
 

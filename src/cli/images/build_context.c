@@ -65,8 +65,8 @@ static int add_files(struct build_context *context, const char *given_file, json
                  add_text(message, "dockerfile", buf_text(&file), &text, error) == 0 &&
                  add_ignore(context, buf_text(&file), message, error) == 0;
     /* These appear only in messages, which do without a name that is not UTF-8. */
-    (void)json_object_set_new(message, "file", json_string(buf_text(&file)));
-    (void)json_object_set_new(message, "directory", json_string(directory));
+    json_object_set_new(message, "file", json_string(buf_text(&file)));
+    json_object_set_new(message, "directory", json_string(directory));
     return added ? 0 : -1;
 }
 
@@ -85,18 +85,18 @@ static void add_proxies(const struct cli *cli, bool host_network, json_t *argume
              (strstr(value, "localhost") != NULL || strstr(value, "127.0.0.") != NULL)))
             continue;
         is_reachable = is_reachable || !is_list;
-        (void)json_object_set_new(proxies, names[i], json_string(value));
+        json_object_set_new(proxies, names[i], json_string(value));
     }
     if (is_reachable)
-        (void)json_object_update_missing(arguments, proxies);
+        json_object_update_missing(arguments, proxies);
 }
 
 static int add_options(const struct build_request *request, json_t *message, struct error *error)
 {
     json_t *tags = json_array();
-    (void)json_object_set_new(message, "tags", tags);
-    (void)json_object_set_new(message, "noCache", json_boolean(request->no_cache));
-    (void)json_object_set_new(message, "quiet", json_boolean(request->quiet));
+    json_object_set_new(message, "tags", tags);
+    json_object_set_new(message, "noCache", json_boolean(request->no_cache));
+    json_object_set_new(message, "quiet", json_boolean(request->quiet));
     bool is_valid = request->target == NULL ||
                     json_object_set_new(message, "target", json_string(request->target)) == 0;
     for (size_t i = 0; i < request->tags_count; i++)
@@ -144,7 +144,7 @@ struct packing {
 static void warn(void *user, const char *text)
 {
     const struct packing *packing = user;
-    (void)fprintf(packing->err, "shoal: build context: %s\n", text);
+    fprintf(packing->err, "shoal: build context: %s\n", text);
 }
 
 /* An exception can match something in an ignored directory, so that directory is sent without its
@@ -167,7 +167,7 @@ static void *pack(void *user)
         tarball_pack_all(packing->fd, context->directory, is_ignored, &notes, &packing->error) <
             0 &&
         packing->error.errnum != EPIPE;
-    (void)close(packing->fd);
+    close(packing->fd);
     return NULL;
 }
 
@@ -179,14 +179,14 @@ int build_context_send(const struct build_context *context, struct cli *cli, str
     char digest[128] = "";
     if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for the build context");
-    (void)signal(SIGPIPE, SIG_IGN); /* The builder may fail before it has read everything. */
+    signal(SIGPIPE, SIG_IGN); /* The builder may fail before it has read everything. */
     struct packing packing = {.context = context, .err = cli->io.err, .fd = fds[1]};
     FILE *in = fdopen(fds[0], "r"), *out = fmemopen(digest, sizeof(digest) - 1, "w");
     ASSERT(in != NULL && out != NULL && thread_start(&thread, 0, pack, &packing, &ERROR_INIT) == 0);
     int result = session_call(cli, client, path, in, out, cli->io.out, error);
     (void)fclose(in);
     (void)fclose(out);
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
     if (packing.failed)
         return error_set(error, packing.error.code,
                          "%s: %s; list what the build does not need in .dockerignore",

@@ -28,8 +28,8 @@ static json_t *resources_of(const struct own_pod *pod, const struct build_reques
         {"cpu", request->cpus}, {"memory", request->memory}, {"ephemeral-storage", request->disk}};
     for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++)
         if (given[i][1] != NULL)
-            (void)json_object_set_new(json_object_get(resources, "limits"), given[i][0],
-                                      json_string(given[i][1]));
+            json_object_set_new(json_object_get(resources, "limits"), given[i][0],
+                                json_string(given[i][1]));
     return resources;
 }
 
@@ -43,15 +43,14 @@ static int choose_node(const struct own_pod *pod, json_t *spec, struct error *er
     int result = client_get(pod->client, buf_text(&path), &list, error);
     const char *node = field_text(list, "node");
     if (cli_target_is_local(pod->cli))
-        (void)json_object_update_new(spec, json_pack("{s:s, s:[{s:s}]}", "nodeName", node,
-                                                     "tolerations", "operator", "Exists"));
+        json_object_update_new(spec, json_pack("{s:s, s:[{s:s}]}", "nodeName", node, "tolerations",
+                                               "operator", "Exists"));
     else
-        (void)json_object_set_new(
-            spec, "affinity",
-            json_pack("{s:{s:[{s:i, s:{s:[{s:s, s:s, s:[s]}]}}]}}", "nodeAffinity",
-                      "preferredDuringSchedulingIgnoredDuringExecution", "weight", 100,
-                      "preference", "matchExpressions", "key", "kubernetes.io/hostname", "operator",
-                      "In", "values", node));
+        json_object_set_new(spec, "affinity",
+                            json_pack("{s:{s:[{s:i, s:{s:[{s:s, s:s, s:[s]}]}}]}}", "nodeAffinity",
+                                      "preferredDuringSchedulingIgnoredDuringExecution", "weight",
+                                      100, "preference", "matchExpressions", "key",
+                                      "kubernetes.io/hostname", "operator", "In", "values", node));
     return result;
 }
 
@@ -69,10 +68,10 @@ static json_t *manifest_of(const struct own_pod *pod, const struct build_request
 /* Makes the pod, and with it every RUN step, meet the restricted Pod Security Standard. */
 static void restrict_pod(json_t *manifest)
 {
-    (void)json_object_set_new(
-        json_array_get(field_at(manifest, "spec.containers"), 0), "securityContext",
-        json_pack("{s:b, s:b, s:{s:[s]}, s:{s:s}}", "runAsNonRoot", 1, "allowPrivilegeEscalation",
-                  0, "capabilities", "drop", "ALL", "seccompProfile", "type", "RuntimeDefault"));
+    json_object_set_new(json_array_get(field_at(manifest, "spec.containers"), 0), "securityContext",
+                        json_pack("{s:b, s:b, s:{s:[s]}, s:{s:s}}", "runAsNonRoot", 1,
+                                  "allowPrivilegeEscalation", 0, "capabilities", "drop", "ALL",
+                                  "seccompProfile", "type", "RuntimeDefault"));
 }
 
 static int create(struct own_pod *pod, json_t *manifest, struct error *error)
@@ -80,10 +79,10 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
     if (own_pod_create(pod, json_incref(manifest), error) == 0)
         return 0;
     if (strstr(error->message, "PodSecurity \"restricted") != NULL) {
-        (void)fprintf(pod->cli->io.err,
-                      "Namespace %s enforces the restricted Pod Security Standard, so RUN needs a "
-                      "USER other than root.\n",
-                      pod->namespace_name);
+        fprintf(pod->cli->io.err,
+                "Namespace %s enforces the restricted Pod Security Standard, so RUN needs a "
+                "USER other than root.\n",
+                pod->namespace_name);
         restrict_pod(manifest);
         if (own_pod_create(pod, json_incref(manifest), error) == 0)
             return 0;

@@ -80,8 +80,7 @@ void images_note_local_name(const struct images_scope *scope, const char *name)
     model_image_append_local(&local,
                              name + (string_has_prefix(name, official) ? strlen(official) : 0));
     output_plain(&text, buf_text(&local));
-    (void)fprintf(scope->cli->io.err, "Note: to run this image in a pod, name it %s\n",
-                  buf_text(&text));
+    fprintf(scope->cli->io.err, "Note: to run this image in a pod, name it %s\n", buf_text(&text));
 }
 
 static void print_loaded(struct upload *upload, const struct images_scope *scope,
@@ -94,11 +93,11 @@ static void print_loaded(struct upload *upload, const struct images_scope *scope
         buf_append_text(&text, i > 0 ? ", " : "");
         output_plain(&text, json_text(json_array_get(references, i)));
     }
-    (void)fprintf(upload->cli->io.out, "%s: loaded %s on ", upload->name,
-                  text.size_bytes > 0 ? buf_text(&text) : "an untagged image");
+    fprintf(upload->cli->io.out, "%s: loaded %s on ", upload->name,
+            text.size_bytes > 0 ? buf_text(&text) : "an untagged image");
     buf_clear(&text);
     output_plain(&text, field_text(json, "node"));
-    (void)fprintf(upload->cli->io.out, "%s\n", buf_text(&text));
+    fprintf(upload->cli->io.out, "%s\n", buf_text(&text));
     for (size_t i = 0; i < json_array_size(references); i++)
         images_note_local_name(scope, json_text(json_array_get(references, i)));
 }
@@ -244,8 +243,8 @@ static void show_list(const struct images_scope *scope, const json_t *list, bool
     JSON_ARRAY_FOREACH (item, items)
         add_image(scope, item, &table);
     if (table_is_empty(&table))
-        (void)fprintf(cli->io.err, "No images found %s. To add one: shoal image load FILE\n",
-                      scope->namespace_name != NULL ? "in this namespace" : "on this node");
+        fprintf(cli->io.err, "No images found %s. To add one: shoal image load FILE\n",
+                scope->namespace_name != NULL ? "in this namespace" : "on this node");
     else
         table_print(&table, cli, headers);
 }
@@ -266,7 +265,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
                      ? json_dumps(list, JSON_INDENT(2) | JSON_SORT_KEYS)
                      : NULL;
     if (text != NULL)
-        (void)fprintf(cli->io.out, "%s\n", text);
+        fprintf(cli->io.out, "%s\n", text);
     else
         show_list(&scope, list, !cli_flag(arguments, "no-headers", false));
     free(text);

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/client.h"
 #include "client/resource.h"
@@ -27,10 +28,10 @@ static void take_line(struct pull *pull)
     const char *failure = json_string_value(json_object_get(state, "error"));
     int64_t total_bytes = field_number(state, "totalBytes", 0);
     int64_t done_bytes = field_number(state, "doneBytes", 0);
-    (void)snprintf(pull->node, sizeof(pull->node), "%s", field_text(state, "node"));
-    (void)snprintf(pull->digest, sizeof(pull->digest), "%s", field_text(state, "digest"));
+    TEXT_COPY(pull->node, field_text(state, "node"));
+    TEXT_COPY(pull->digest, field_text(state, "digest"));
     if (failure != NULL)
-        (void)error_set(&pull->error, ERROR_UNAVAILABLE, "%s", failure);
+        error_set(&pull->error, ERROR_UNAVAILABLE, "%s", failure);
     else if (total_bytes > 0)
         output_progress(pull->cli, "%s: %s of %s, %d%%", pull->image,
                         model_amount_bytes((uint64_t)done_bytes, done),
@@ -97,7 +98,7 @@ static int pull_image(const struct images_scope *scope, const char *image, struc
     buf_auto_t node = BUF_INIT;
     int result = images_pull_one(scope, image, &node, error);
     if (result == 0)
-        (void)fprintf(scope->cli->io.out, "%s: pulled on %s\n", image, buf_text(&node));
+        fprintf(scope->cli->io.out, "%s: pulled on %s\n", image, buf_text(&node));
     return result;
 }
 
@@ -118,11 +119,11 @@ static int remove_images(const struct images_scope *scope, const char *image, st
     const json_t *names = field_at(json, "references");
     int64_t freed_bytes = field_number(json, "freedBytes", 0);
     JSON_ARRAY_FOREACH (name, names)
-        (void)fprintf(cli->io.out, "%s removed\n", json_text(name));
+        fprintf(cli->io.out, "%s removed\n", json_text(name));
     if (scope->namespace_name == NULL)
-        (void)fprintf(cli->io.out, "%s freed on %s\n",
-                      model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
-                      field_text(json, "node"));
+        fprintf(cli->io.out, "%s freed on %s\n",
+                model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
+                field_text(json, "node"));
     client_response_fini(&response);
     return 0;
 }

@@ -31,8 +31,8 @@ static int write_blob(void *context, const char *digest, uint64_t size_bytes, in
     struct pushing *pushing = context;
     char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     buf_auto_t path = BUF_INIT;
-    (void)fprintf(pushing->scope.cli->io.err, "Pushing %.19s (%s)\n", digest,
-                  model_amount_bytes(size_bytes, size));
+    fprintf(pushing->scope.cli->io.err, "Pushing %.19s (%s)\n", digest,
+            model_amount_bytes(size_bytes, size));
     pushing->fd = fd;
     pushing->received_bytes = 0;
     images_blob_path(&pushing->scope, pushing->image, digest, size_bytes, &path);
@@ -90,7 +90,7 @@ static int push(struct pushing *pushing, const char *destination, json_t *login,
     };
     int result = cli->program->image_push(&options, &digest, error);
     if (result == 0)
-        (void)fprintf(cli->io.out, "%s@%s\n", destination, buf_text(&digest));
+        fprintf(cli->io.out, "%s@%s\n", destination, buf_text(&digest));
     buf_fini(&manifest);
     buf_fini(&digest);
     buf_fini(&path);

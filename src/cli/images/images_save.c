@@ -39,7 +39,7 @@ static bool on_blob(void *context, struct bytes data)
 static void name_entry(const json_t *descriptor, const char *ending, char name[static 100])
 {
     const char *digest = field_text(descriptor, "digest");
-    (void)snprintf(name, 100, "%.64s%s", strlen(digest) > 7 ? digest + 7 : "", ending);
+    snprintf(name, 100, "%.64s%s", strlen(digest) > 7 ? digest + 7 : "", ending);
 }
 
 static int save_blob(const struct images_scope *scope, const char *image, const json_t *descriptor,
@@ -77,7 +77,7 @@ static char *list_text(const char *image, const json_t *manifest)
     buf_printf(&tag, "%s%s", image, tagged ? "" : ":latest");
     JSON_ARRAY_FOREACH (descriptor, descriptors) {
         name_entry(descriptor, ".tar", name);
-        (void)json_array_append_new(layers, json_string(name));
+        json_array_append_new(layers, json_string(name));
     }
     name_entry(field_at(manifest, "config"), ".json", name);
     json_auto_t *list =
@@ -126,7 +126,7 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
     if (images_scope_open(cli, arguments, "post", &scope, &error) < 0)
         return cli_fail(cli, &error);
     if (path != NULL && (archive.file = fopen(path, "wbe")) == NULL) {
-        (void)error_set_errno(&error, errno, "%s", path);
+        error_set_errno(&error, errno, "%s", path);
         return cli_fail(cli, &error);
     }
     archive.writer = tar_writer_new(write_to_file, archive.file);

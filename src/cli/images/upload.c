@@ -69,7 +69,7 @@ static json_t *measure_describe(struct measure *measure, const char *type)
 {
     uint8_t hash[crypto_hash_sha256_BYTES];
     char hex[2 * sizeof(hash) + 1];
-    (void)crypto_hash_sha256_final(&measure->state, hash);
+    crypto_hash_sha256_final(&measure->state, hash);
     return json_pack("{s:s, s:s+, s:I}", "mediaType", type, "digest",
                      "sha256:", sodium_bin2hex(hex, sizeof(hex), hash, sizeof(hash)), "size",
                      (json_int_t)measure->size_bytes);
@@ -100,14 +100,13 @@ static int describe_layers(const struct shipment *shipment, json_t *layers, stru
         if (i != LISTING_LAYER && !shipment->files->has_layer[i])
             continue;
         buf_init(measure.listing, LISTING_BYTES_MAX);
-        (void)crypto_hash_sha256_init(&measure.state);
+        crypto_hash_sha256_init(&measure.state);
         if (pack_upload_layer(shipment, i, measure_add, &measure, error) < 0)
             return -1;
         json_t *layer = measure_describe(&measure, UPLOAD_TYPE "layer.v1.tar");
-        (void)json_object_set_new(shipment->indexes, field_text(layer, "digest"),
-                                  json_integer((json_int_t)i));
-        (void)json_array_insert_new(layers, i == LISTING_LAYER ? 0 : json_array_size(layers),
-                                    layer);
+        json_object_set_new(shipment->indexes, field_text(layer, "digest"),
+                            json_integer((json_int_t)i));
+        json_array_insert_new(layers, i == LISTING_LAYER ? 0 : json_array_size(layers), layer);
     }
     return 0;
 }
@@ -129,11 +128,11 @@ static json_t *describe_document(json_t *document, const char *type, json_t *tex
     struct measure measure = {.size_bytes = 0};
     MEM_AUTO char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(document);
-    (void)crypto_hash_sha256_init(&measure.state);
+    crypto_hash_sha256_init(&measure.state);
     (void)measure_add(&measure, text, strlen(text));
     json_t *descriptor = measure_describe(&measure, type);
     json_auto_t *path = blob_path_of(descriptor);
-    (void)json_object_set_new(texts, json_text(path), json_string(text));
+    json_object_set_new(texts, json_text(path), json_string(text));
     return descriptor;
 }
 
@@ -142,7 +141,7 @@ static json_t *describe_shipment(const struct shipment *shipment, json_t *texts)
 {
     json_t *ids = json_array();
     JSON_ARRAY_FOREACH (layer, shipment->layers)
-        (void)json_array_append(ids, json_object_get(layer, "digest"));
+        json_array_append(ids, json_object_get(layer, "digest"));
     json_t *config = describe_document(
         json_pack("{s:s, s:s, s:{s:s, s:o}}", "os", "linux", "dev.shoal.namespace",
                   shipment->scope->namespace_name, "rootfs", "type", "layers", "diff_ids", ids),
@@ -207,8 +206,8 @@ static int write_shipment(const struct shipment *shipment, struct tar_writer *wr
                           struct error *error)
 {
     json_auto_t *texts = json_object(), *image = describe_shipment(shipment, texts);
-    (void)json_object_set_new(image, "annotations",
-                              json_pack("{s:s}", "io.containerd.image.name", shipment->name));
+    json_object_set_new(image, "annotations",
+                        json_pack("{s:s}", "io.containerd.image.name", shipment->name));
     const struct tar_member data = {
         .type = TAR_FILE, .path = "delta", .size_bytes = shipment->new_bytes};
     if (shipment->delta != NULL &&
@@ -234,7 +233,7 @@ static void *run_shipment(void *user)
     struct tar_writer *writer = tar_writer_new(tar_sink_fd, &shipment->fd);
     (void)write_shipment(shipment, writer, &shipment->error);
     tar_writer_free(writer);
-    (void)close(shipment->fd);
+    close(shipment->fd);
     return NULL;
 }
 
@@ -244,7 +243,7 @@ static int ship(struct shipment shipment, const json_t *included, struct error *
     pthread_t thread;
     if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe");
-    (void)signal(SIGPIPE, SIG_IGN); /* The request may fail before it has read everything. */
+    signal(SIGPIPE, SIG_IGN); /* The request may fail before it has read everything. */
     shipment.fd = fds[1];
     shipment.included = included;
     FILE *in = fdopen(fds[0], "r");
@@ -252,7 +251,7 @@ static int ship(struct shipment shipment, const json_t *included, struct error *
     const int result = images_load_stream(shipment.scope, shipment.files->request->path, in, error);
     const bool was_read = feof(in) != 0;
     (void)fclose(in);
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
     if (result < 0 && was_read && shipment.error.code != ERROR_NONE)
         *error = shipment.error;
     return result;
@@ -279,7 +278,7 @@ static int ship_delta(struct shipment shipment, const json_t *layers, uint64_t *
         json_t *ranges =
             stored_chunks_ranges(&shipment.stored, bytes_of_buf(listing), &shipment.new_bytes);
         ranges_count += json_array_size(ranges);
-        (void)json_array_append_new(blobs, ranges);
+        json_array_append_new(blobs, ranges);
     }
     MEM_AUTO char *text = json_dumps(blobs, JSON_COMPACT);
     const uint64_t delta_bytes = shipment.new_bytes + strlen(text);
@@ -322,13 +321,13 @@ static int ship_in_parts(struct shipment whole, const json_t *missing, uint64_t 
     part.name = MODEL_UPLOAD_PART_IMAGE;
     part.layers = rest;
     JSON_ARRAY_FOREACH (layer, missing) {
-        (void)json_array_append(rest, layer);
+        json_array_append(rest, layer);
         total_bytes += (uint64_t)field_number(layer, "size", 0);
         if (layers_bytes(rest) < part_bytes || total_bytes > PARTS_BYTES_MAX)
             continue;
         if (ship_if_missing(part, rest, sent_bytes, error) < 0)
             return -1;
-        (void)json_array_clear(rest);
+        json_array_clear(rest);
     }
     return ship_if_missing(whole, rest, sent_bytes, error);
 }
@@ -371,13 +370,13 @@ static int ship_changes(struct shipment *shipment, struct error *error)
     uint64_t sent_bytes = 0;
     JSON_ARRAY_FOREACH (layer, shipment->layers)
         if (field_find(field_at(last, "layers"), "digest", field_text(layer, "digest")) == NULL)
-            (void)json_array_append(missing, layer);
+            json_array_append(missing, layer);
     if (ship_in_parts(*shipment, missing, &sent_bytes, error) < 0)
         return -1;
     if (sent_bytes > 0)
-        (void)fprintf(shipment->scope->cli->io.err, "Uploaded %s: sent %s of %s\n",
-                      shipment->files->request->path, model_amount_bytes(sent_bytes, sent),
-                      model_amount_bytes(layers_bytes(shipment->layers), size));
+        fprintf(shipment->scope->cli->io.err, "Uploaded %s: sent %s of %s\n",
+                shipment->files->request->path, model_amount_bytes(sent_bytes, sent),
+                model_amount_bytes(layers_bytes(shipment->layers), size));
     return 0;
 }
 

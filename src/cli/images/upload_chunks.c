@@ -63,10 +63,10 @@ json_t *stored_chunks_ranges(const struct stored_chunks *chunks, struct bytes li
             next.offset_bytes != range.offset_bytes + (uint64_t)json_integer_value(size)) {
             range = next;
             size = json_integer(0);
-            (void)json_array_append_new(
+            json_array_append_new(
                 ranges, json_pack("[s, I, o]", range.digest, (json_int_t)range.offset_bytes, size));
         }
-        (void)json_integer_set(size, json_integer_value(size) + (json_int_t)chunk_size(&ids[i]));
+        json_integer_set(size, json_integer_value(size) + (json_int_t)chunk_size(&ids[i]));
         *new_bytes += found != NULL ? 0 : chunk_size(&ids[i]);
     }
     return ranges;

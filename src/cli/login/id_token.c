@@ -39,11 +39,11 @@ static json_t *provider_call(const struct token_client *client, const char *url,
     if (status == 200 && json_is_object(json))
         return json_incref(json);
     if (status < 0)
-        (void)error_prefix(error, "cannot reach the identity provider");
+        error_prefix(error, "cannot reach the identity provider");
     else
-        (void)error_set(error, status < 500 ? ERROR_DENIED : ERROR_UNAVAILABLE,
-                        "%.150s has responded with status %d: %.50s %.200s", url, status,
-                        field_text(json, "error"), field_text(json, "error_description"));
+        error_set(error, status < 500 ? ERROR_DENIED : ERROR_UNAVAILABLE,
+                  "%.150s has responded with status %d: %.50s %.200s", url, status,
+                  field_text(json, "error"), field_text(json, "error_description"));
     return NULL;
 }
 
@@ -58,8 +58,8 @@ static json_t *provider_metadata(const struct token_client *client, struct error
         string_has_prefix(field_text(metadata, "authorization_endpoint"), "https://"))
         return json_incref(metadata);
     if (metadata != NULL)
-        (void)error_set(error, ERROR_INVALID, "%.200s names another issuer, or no HTTPS login page",
-                        buf_text(&url));
+        error_set(error, ERROR_INVALID, "%.200s names another issuer, or no HTTPS login page",
+                  buf_text(&url));
     return NULL;
 }
 
@@ -76,9 +76,9 @@ static int redeem_grant(const struct token_client *client, struct buf *form, con
     if (claims == NULL || (nonce != NULL && strcmp(field_text(claims, "nonce"), nonce) != 0))
         return error_set(error, ERROR_DENIED,
                          "the identity provider has returned no ID token for this login");
-    (void)json_object_set(cache, "id_token", json_object_get(tokens, "id_token"));
+    json_object_set(cache, "id_token", json_object_get(tokens, "id_token"));
     if (field_text(tokens, "refresh_token")[0] != '\0')
-        (void)json_object_set(cache, "refresh_token", json_object_get(tokens, "refresh_token"));
+        json_object_set(cache, "refresh_token", json_object_get(tokens, "refresh_token"));
     return 0;
 }
 
@@ -93,7 +93,7 @@ static const char *random_word(struct buf *word)
 static void append_sha256(const struct buf *data, struct buf *text)
 {
     uint8_t digest[crypto_hash_sha256_BYTES];
-    (void)crypto_hash_sha256(digest, data->data, data->size_bytes);
+    crypto_hash_sha256(digest, data->data, data->size_bytes);
     base64url_encode((struct bytes){digest, sizeof(digest)}, text);
 }
 
@@ -119,15 +119,15 @@ static int log_in_with_browser(const struct token_client *client, json_t *cache,
                random_word(&nonce));
     (void)random_word(&verifier);
     append_sha256(&verifier, &url);
-    (void)fprintf(client->cli->io.err, "To log in, open this URL in a browser:\n\n  %s\n\n",
-                  buf_text(&url));
+    fprintf(client->cli->io.err, "To log in, open this URL in a browser:\n\n  %s\n\n",
+            buf_text(&url));
     (void)fflush(client->cli->io.err);
     if (callback_await(listener_fd, buf_text(&state), &code, error) < 0)
         return -1;
     percent_append(&form, "grant_type=authorization_code&code=", buf_text(&code));
     percent_append(&form, "&redirect_uri=", buf_text(&redirect));
     percent_append(&form, "&code_verifier=", buf_text(&verifier));
-    (void)json_object_clear(cache); /* Its refresh token may be another user's. */
+    json_object_clear(cache); /* Its refresh token may be another user's. */
     return redeem_grant(client, &form, buf_text(&nonce), cache, error);
 }
 
@@ -211,8 +211,8 @@ int id_token_get(struct cli *cli, const struct login_provider *provider, bool st
     json_auto_t *cache = json_is_object(stored) ? json_incref(stored) : json_object();
     const bool is_due = cli->io.now_wall_ms() >= (wall_ms_t)field_number(cache, "renew", 0);
     if ((starts_over || is_due) && renew_tokens(&client, starts_over, cache, error) == 0) {
-        (void)json_object_set_new(
-            cache, "renew", json_integer((json_int_t)renewal_time(cache, cli->io.now_wall_ms())));
+        json_object_set_new(cache, "renew",
+                            json_integer((json_int_t)renewal_time(cache, cli->io.now_wall_ms())));
         buf_clear(&text);
         model_json_write(cache, &text);
         if (ftruncate(fd, 0) < 0 || fd_write_all_at(fd, text.data, text.size_bytes, 0) < 0)

@@ -42,7 +42,7 @@ static int read_provider_options(const struct cli_arguments *arguments, json_t *
         if (equals == NULL || json_object_setn_new(required, pair, (size_t)(equals - pair),
                                                    json_string(equals + 1)) < 0)
             return error_set(error, ERROR_INVALID, "--required-claim must be NAME=VALUE");
-        (void)json_object_set(settings, "requiredClaims", required);
+        json_object_set(settings, "requiredClaims", required);
     }
     if (ca_file == NULL)
         return 0;
@@ -67,7 +67,7 @@ static int show_provider(struct cli *cli, struct client *client, struct error *e
         if (json_object_get(provider, "keys") == NULL)
             return error_set(error, ERROR_DENIED,
                              "only cluster administrators can see the identity provider");
-        (void)json_object_del(settings, "caBundle");
+        json_object_del(settings, "caBundle");
         if (settings == NULL)
             cli_print(cli, "The cluster has no identity provider.");
         else if (output_document(cli, settings, true, error) < 0)
@@ -97,7 +97,7 @@ static int run_provider(struct cli *cli, const struct cli_arguments *arguments)
     if (result == 0 && removes)
         result = client_delete(client, LOGIN_PATH, &error);
     if (result == 0 && count > 0) {
-        (void)json_object_set_new(settings, "issuerURL", json_string(cli_operand(arguments, 0)));
+        json_object_set_new(settings, "issuerURL", json_string(cli_operand(arguments, 0)));
         result = client_call_json(client, "PUT", LOGIN_PATH, json_incref(settings), NULL, &error);
     }
     return result < 0 || show_provider(cli, client, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;

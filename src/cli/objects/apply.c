@@ -68,8 +68,8 @@ static void print_result(const struct apply *apply, const struct manifest_object
 {
     buf_auto_t title = BUF_INIT;
     resource_title(manifest_kind(item), item->object.key.name, &title);
-    (void)fprintf(apply->cli->io.out, "%s %s%s\n", buf_text(&title), result,
-                  apply->dry_run ? " (dry run)" : "");
+    fprintf(apply->cli->io.out, "%s %s%s\n", buf_text(&title), result,
+            apply->dry_run ? " (dry run)" : "");
 }
 
 int apply_request(struct client *client, const struct manifest_object *item, const char *query,
@@ -95,13 +95,13 @@ void apply_strip(json_t *object)
                                       "resourceVersion", "uid"};
     json_t *metadata = json_object_get(object, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
-    (void)json_object_del(object, "status");
-    (void)json_object_del(object, "shoal"); /* The computed state of a Lease. */
+    json_object_del(object, "status");
+    json_object_del(object, "shoal"); /* The computed state of a Lease. */
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
-        (void)json_object_del(metadata, own[i]);
-    (void)json_object_del(annotations, LAST_APPLIED);
+        json_object_del(metadata, own[i]);
+    json_object_del(annotations, LAST_APPLIED);
     if (json_object_size(annotations) == 0)
-        (void)json_object_del(metadata, "annotations");
+        json_object_del(metadata, "annotations");
 }
 
 /* Parses the object in the response to a dry run, or the one in the file if there is none. */
@@ -136,7 +136,7 @@ static void print_plan(const struct apply *apply, const struct manifest_object *
     json_auto_t *wanted = object_after(item, response);
     if (plan_print(apply->cli, apply->client, &item->object.key, wanted, &error) == 0)
         return;
-    (void)error_prefix(&error, "cannot predict the pods of %s", item->object.key.name);
+    error_prefix(&error, "cannot predict the pods of %s", item->object.key.name);
     output_warning(apply->cli, error.message);
 }
 
@@ -170,18 +170,17 @@ static void report_rejection(const struct apply *apply, size_t index, struct err
     FILE *err = apply->cli->io.err;
     buf_auto_t title = BUF_INIT;
     resource_title(manifest_kind(item), item->object.key.name, &title);
-    (void)error_prefix(error, "%s:%u:%u: %s", item->file, item->object.position.line,
-                       item->object.position.column, buf_text(&title));
-    (void)cli_fail(apply->cli, error);
+    error_prefix(error, "%s:%u:%u: %s", item->file, item->object.position.line,
+                 item->object.position.column, buf_text(&title));
+    cli_fail(apply->cli, error);
     for (size_t i = index + 1; i < manifests->count && i <= index + UNAPPLIED_SHOWN_MAX; i++) {
         const struct model_key *key = &manifests->items[i].object.key;
         buf_clear(&title);
         resource_title(manifest_kind(&manifests->items[i]), key->name, &title);
-        (void)fprintf(err, "not applied: %s\n", buf_text(&title));
+        fprintf(err, "not applied: %s\n", buf_text(&title));
     }
     if (manifests->count > index + 1 + UNAPPLIED_SHOWN_MAX)
-        (void)fprintf(err, "not applied: %zu more\n",
-                      manifests->count - index - 1 - UNAPPLIED_SHOWN_MAX);
+        fprintf(err, "not applied: %zu more\n", manifests->count - index - 1 - UNAPPLIED_SHOWN_MAX);
 }
 
 /* Tries the objects that mount volumes, so that a question about a second writer comes before the

@@ -50,7 +50,7 @@ static int print(struct cli *cli, const json_t *objects, struct error *error)
     for (size_t i = 0; i < json_array_size(objects) && result == 0; i++)
         result = model_yaml_write(json_array_get(objects, i), &text, error);
     if (result == 0)
-        (void)fwrite(text.data, 1, text.size_bytes, cli->io.out);
+        fwrite(text.data, 1, text.size_bytes, cli->io.out);
     return result;
 }
 
@@ -68,9 +68,9 @@ static void print_build_command(struct cli *cli, const struct compose_service *s
         buf_printf(&command, " --build-arg %s=...", name);
     buf_printf(&command, " %s", build->context);
     output_plain(&plain, buf_text(&command));
-    (void)fprintf(cli->io.err,
-                  "note: services.%s.build: use `shoal up`, or first run: shoal image build %s\n",
-                  service->name, buf_text(&plain));
+    fprintf(cli->io.err,
+            "note: services.%s.build: use `shoal up`, or first run: shoal image build %s\n",
+            service->name, buf_text(&plain));
 }
 
 static int print_manifests(struct cli *cli, struct compose_project *project)

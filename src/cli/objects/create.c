@@ -69,8 +69,8 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     int result = 0;
     if (output != NULL) {
         if (kind->namespaced && cli_value(arguments, "namespace") != NULL)
-            (void)json_object_set_new(json_object_get(object, "metadata"), "namespace",
-                                      json_string(resource_namespace(arguments)));
+            json_object_set_new(json_object_get(object, "metadata"), "namespace",
+                                json_string(resource_namespace(arguments)));
         result = output_document(cli, object, strcmp(output, "yaml") == 0, &error);
         json_decref(object);
         return result < 0 ? cli_fail(cli, &error) : CLI_OK;
@@ -88,7 +88,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
         result = client_call(client, &request, NULL, &error);
     resource_title(kind, field_text(object, "metadata.name"), &title);
     if (result == 0)
-        (void)fprintf(cli->io.out, "%s created%s\n", buf_text(&title), dry ? " (dry run)" : "");
+        fprintf(cli->io.out, "%s created%s\n", buf_text(&title), dry ? " (dry run)" : "");
     json_decref(object);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
@@ -113,15 +113,15 @@ static int put_deployment(const struct cli_arguments *arguments, json_t *object,
         return -1;
     json_t *container = json_pack("{s:s, s:s}", "name", name, "image", image);
     if (port != 0)
-        (void)json_object_set_new(container, "ports",
-                                  json_pack("[{s:I}]", "containerPort", (json_int_t)port));
-    (void)json_object_set_new(json_object_get(object, "metadata"), "labels",
-                              json_pack("{s:s}", "app", name));
-    (void)json_object_set_new(object, "spec",
-                              json_pack("{s:I, s:{s:{s:s}}, s:{s:{s:{s:s}}, s:{s:[o]}}}",
-                                        "replicas", (json_int_t)replicas, "selector", "matchLabels",
-                                        "app", name, "template", "metadata", "labels", "app", name,
-                                        "spec", "containers", container));
+        json_object_set_new(container, "ports",
+                            json_pack("[{s:I}]", "containerPort", (json_int_t)port));
+    json_object_set_new(json_object_get(object, "metadata"), "labels",
+                        json_pack("{s:s}", "app", name));
+    json_object_set_new(object, "spec",
+                        json_pack("{s:I, s:{s:{s:s}}, s:{s:{s:{s:s}}, s:{s:[o]}}}", "replicas",
+                                  (json_int_t)replicas, "selector", "matchLabels", "app", name,
+                                  "template", "metadata", "labels", "app", name, "spec",
+                                  "containers", container));
     return 0;
 }
 
@@ -134,15 +134,15 @@ static json_t *job_spec(const struct cli_arguments *arguments, const char *name,
 {
     const char *image = cli_value(arguments, "image");
     if (image == NULL) {
-        (void)error_set(error, ERROR_INVALID, "--image IMAGE is required");
+        error_set(error, ERROR_INVALID, "--image IMAGE is required");
         return NULL;
     }
     json_t *container = json_pack("{s:s, s:s}", "name", name, "image", image);
     json_auto_t *command = json_array();
     for (size_t i = 2; i < cli_operands_count(arguments); i++)
-        (void)json_array_append_new(command, json_string(cli_operand(arguments, i)));
+        json_array_append_new(command, json_string(cli_operand(arguments, i)));
     if (json_array_size(command) > 0)
-        (void)json_object_set(container, "command", command);
+        json_object_set(container, "command", command);
     return json_pack("{s:{s:{s:s, s:[o]}}}", "template", "spec", "restartPolicy", restart_policy,
                      "containers", container);
 }
@@ -156,7 +156,7 @@ static int put_cronjob(const struct cli_arguments *arguments, json_t *object, st
     json_t *spec = job_spec(arguments, field_text(object, "metadata.name"), "OnFailure", error);
     if (spec == NULL)
         return -1;
-    (void)json_object_set_new(
+    json_object_set_new(
         object, "spec",
         json_pack("{s:s, s:{s:o}}", "schedule", schedule, "jobTemplate", "spec", spec));
     return 0;
@@ -169,16 +169,16 @@ static void put_copy(json_t *object, const json_t *cronjob)
     const json_t *template = field_at(cronjob, "spec.jobTemplate");
     json_t *labels = field_at(template, "metadata.labels");
     json_t *annotations = json_pack("{s:s}", "cronjob.kubernetes.io/instantiate", "manual");
-    (void)json_object_update_missing(annotations, field_at(template, "metadata.annotations"));
-    (void)json_object_set_new(metadata, "annotations", annotations);
+    json_object_update_missing(annotations, field_at(template, "metadata.annotations"));
+    json_object_set_new(metadata, "annotations", annotations);
     if (labels != NULL)
-        (void)json_object_set(metadata, "labels", labels);
-    (void)json_object_set_new(
-        metadata, "ownerReferences",
-        json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", model_kind_cronjob.api_version,
-                  "kind", model_kind_cronjob.name, "name", field_text(cronjob, "metadata.name"),
-                  "uid", field_text(cronjob, "metadata.uid"), "controller", 1));
-    (void)json_object_set(object, "spec", json_object_get(template, "spec"));
+        json_object_set(metadata, "labels", labels);
+    json_object_set_new(metadata, "ownerReferences",
+                        json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion",
+                                  model_kind_cronjob.api_version, "kind", model_kind_cronjob.name,
+                                  "name", field_text(cronjob, "metadata.name"), "uid",
+                                  field_text(cronjob, "metadata.uid"), "controller", 1));
+    json_object_set(object, "spec", json_object_get(template, "spec"));
 }
 
 static int put_job(const struct cli_arguments *arguments, json_t *object, struct error *error)
@@ -289,11 +289,11 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
         const char *name = cli_value(arguments, "name"), *type = cli_value(arguments, "type");
         json_t *service =
             object_of(&model_kind_service, name != NULL ? name : resources.items[0].name);
-        (void)json_object_set_new(service, "spec",
-                                  json_pack("{s:s, s:O, s:[{s:I, s:I}]}", "type",
-                                            type != NULL ? type : "ClusterIP", "selector", selector,
-                                            "ports", "port", (json_int_t)port, "targetPort",
-                                            (json_int_t)(target_port != 0 ? target_port : port)));
+        json_object_set_new(service, "spec",
+                            json_pack("{s:s, s:O, s:[{s:I, s:I}]}", "type",
+                                      type != NULL ? type : "ClusterIP", "selector", selector,
+                                      "ports", "port", (json_int_t)port, "targetPort",
+                                      (json_int_t)(target_port != 0 ? target_port : port)));
         code = finish(cli, arguments, client, &model_kind_service, service);
     }
     resources_fini(&resources);

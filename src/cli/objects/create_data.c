@@ -22,14 +22,14 @@ static void put_entry(json_t *object, bool secret, const char *key, struct bytes
     json_t *map = json_object_get(object, member);
     if (map == NULL) {
         map = json_object();
-        (void)json_object_set_new(object, member, map);
+        json_object_set_new(object, member, map);
     }
     if (text == NULL) {
         buf_auto_t encoded = BUF_INIT;
         base64_encode(value, &encoded);
         text = json_string(buf_text(&encoded));
     }
-    (void)json_object_set_new(map, key, text);
+    json_object_set_new(map, key, text);
 }
 
 /* Adds the entries from --from-literal and --from-file. */
@@ -83,7 +83,7 @@ static int put_file(const struct cli_arguments *arguments, const char *option, c
 
 static int put_tls(const struct cli_arguments *arguments, json_t *object, struct error *error)
 {
-    (void)json_object_set_new(object, "type", json_string("kubernetes.io/tls"));
+    json_object_set_new(object, "type", json_string("kubernetes.io/tls"));
     if (put_file(arguments, "cert", "tls.crt", object, error) < 0)
         return -1;
     return put_file(arguments, "key", "tls.key", object, error);
@@ -108,7 +108,7 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
         return error_set(error, ERROR_INVALID,
                          "the server, username or password is not valid UTF-8");
     MEM_AUTO char *text = json_dumps(config, JSON_COMPACT);
-    (void)json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
+    json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
     put_entry(object, true, ".dockerconfigjson", bytes_of_string(text));
     return 0;
 }

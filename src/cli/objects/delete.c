@@ -86,7 +86,7 @@ static void note_response(struct deletion *deletion, const struct model_kind_inf
         note_deleted(deletion, kind, namespace_name,
                      field_text(json, is_status ? "details.uid" : "metadata.uid"));
     else if (kind->owns_volume_data && kind->namespaced && remains)
-        (void)json_array_append(deletion->claims, json);
+        json_array_append(deletion->claims, json);
 }
 
 /* Fetches the pod before deletion to learn its UID, since a replacement may reuse the name. */
@@ -118,8 +118,8 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
     if (result == 0 && pod != NULL)
         note_deleted(deletion, kind, namespace_name, field_text(pod, "metadata.uid"));
     if (result == 0)
-        (void)fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
-                      kind->group[0] != '\0' ? "." : "", kind->group, name);
+        fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
+                kind->group[0] != '\0' ? "." : "", kind->group, name);
     else if (error.code != ERROR_NOT_FOUND || !deletion->ignore_not_found)
         deletion->code = cli_fail(deletion->cli, &error);
 }
@@ -176,7 +176,7 @@ static int poll_pods(struct deletion *deletion, size_t *ret_left, struct buf *na
         if (is_first_of_namespace(deletion, i))
             result = resource_list(deletion->client, &model_kind_pod,
                                    deletion->deleted[i].namespace_name, &more, error);
-        (void)json_array_extend(pods, more);
+        json_array_extend(pods, more);
     }
     buf_clear(names);
     *ret_left = count_left(deletion, pods, names);
@@ -261,7 +261,7 @@ static void delete_selected(struct deletion *deletion, const struct model_kind_i
         0)
         deletion->code = cli_fail(deletion->cli, &error);
     else if (json_array_size(items) == 0)
-        (void)fprintf(deletion->cli->io.err, "No %s found.\n", kind->plural);
+        fprintf(deletion->cli->io.err, "No %s found.\n", kind->plural);
     JSON_ARRAY_FOREACH (item, items)
         delete_one(deletion, kind, namespace_name, field_text(item, "metadata.name"));
 }

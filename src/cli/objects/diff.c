@@ -66,15 +66,15 @@ static int run_diff(struct cli *cli, const struct cli_arguments *arguments)
     if (manifests_load(cli, arguments, &manifests) != CLI_OK)
         code = FAILED;
     else if (cli_connect(cli, arguments, &client, &error) < 0) {
-        (void)cli_fail(cli, &error);
+        cli_fail(cli, &error);
         code = FAILED;
     }
     for (size_t i = 0; client != NULL && i < manifests.count && code != FAILED; i++) {
         int result = diff_one(cli, client, &manifests.items[i], &error);
         if (result < 0) {
-            (void)error_prefix(&error, "%s:%u", manifests.items[i].file,
-                               manifests.items[i].object.position.line);
-            (void)cli_fail(cli, &error);
+            error_prefix(&error, "%s:%u", manifests.items[i].file,
+                         manifests.items[i].object.position.line);
+            cli_fail(cli, &error);
         }
         code = result < 0 ? FAILED : result > 0 ? DIFFERS : code;
     }

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/yaml_writer.h"
 #include "output/output.h"
@@ -26,12 +27,12 @@ static int write_file(const struct edit *edit, const char *last_error, const cha
     FILE *file = fopen(edit->file, "w");
     if (file == NULL)
         return error_set_errno(error, errno, "cannot write %s", edit->file);
-    (void)fprintf(
-        file, "# Edit the object below, then save and exit. An unchanged file cancels the edit.\n");
+    fprintf(file,
+            "# Edit the object below, then save and exit. An unchanged file cancels the edit.\n");
     if (last_error != NULL)
-        (void)fprintf(file, "# The edit was rejected: %.*s\n", (int)strcspn(last_error, "\n"),
-                      last_error);
-    (void)fprintf(file, "#\n%s", text);
+        fprintf(file, "# The edit was rejected: %.*s\n", (int)strcspn(last_error, "\n"),
+                last_error);
+    fprintf(file, "#\n%s", text);
     return fclose(file) == 0 ? 0 : error_set_errno(error, errno, "cannot write %s", edit->file);
 }
 
@@ -75,9 +76,9 @@ static int run_editor(const struct edit *edit, struct error *error)
         continue;
     bool good = pid > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
     if (!good)
-        (void)error_set(error, ERROR_INVALID, "the editor '%.100s' failed%s",
-                        editor != NULL ? editor : "vi",
-                        editor != NULL ? "" : "; set $EDITOR to use another");
+        error_set(error, ERROR_INVALID, "the editor '%.100s' failed%s",
+                  editor != NULL ? editor : "vi",
+                  editor != NULL ? "" : "; set $EDITOR to use another");
     return good ? 0 : -1;
 }
 
@@ -89,8 +90,8 @@ static int read_object(const struct edit *edit, struct buf *text, struct error *
     if (resource_get(edit->client, edit->resource->kind, edit->namespace_name, edit->resource->name,
                      &object, error) < 0)
         return -1;
-    (void)json_object_del(object, "status");
-    (void)json_object_del(json_object_get(object, "metadata"), "managedFields");
+    json_object_del(object, "status");
+    json_object_del(json_object_get(object, "metadata"), "managedFields");
     return model_yaml_write(object, text, error);
 }
 
@@ -138,12 +139,12 @@ static int edit_until_accepted(struct edit *edit, struct buf *text, struct error
                 result = error_set(error, ERROR_INVALID, "%s: not changed: %s", buf_text(&title),
                                    last_error);
             else
-                (void)fprintf(edit->cli->io.err, "Edit canceled, no changes made.\n");
+                fprintf(edit->cli->io.err, "Edit canceled, no changes made.\n");
         } else if (replace(edit, &edited, error) == 0) {
             again = false;
-            (void)fprintf(edit->cli->io.out, "%s edited\n", buf_text(&title));
+            fprintf(edit->cli->io.out, "%s edited\n", buf_text(&title));
         } else {
-            (void)snprintf(last_error, sizeof(last_error), "%s", error->message);
+            TEXT_COPY(last_error, error->message);
         }
         buf_clear(text);
         buf_append(text, edited.data, edited.size_bytes);
@@ -158,16 +159,16 @@ static int edit_one(struct edit *edit, struct error *error)
 {
     buf_auto_t text = BUF_INIT;
     const char *directory = edit->cli->io.environment("TMPDIR");
-    (void)snprintf(edit->file, sizeof(edit->file), "%.40s/shoal-XXXXXX.yaml",
-                   directory != NULL && directory[0] == '/' && strlen(directory) <= 40 ? directory
-                                                                                       : "/tmp");
+    TEXT_FORMAT(edit->file, "%.40s/shoal-XXXXXX.yaml",
+                directory != NULL && directory[0] == '/' && strlen(directory) <= 40 ? directory
+                                                                                    : "/tmp");
     if (read_object(edit, &text, error) < 0)
         return -1;
     /* Mode 0600, since the object may be a Secret. */
     int fd = mkstemps(edit->file, (int)strlen(".yaml"));
     if (fd < 0)
         return error_set_errno(error, errno, "cannot create %s", edit->file);
-    (void)close(fd);
+    close(fd);
     int result = edit_until_accepted(edit, &text, error);
     (void)unlink(edit->file);
     return result;

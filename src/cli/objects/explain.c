@@ -24,11 +24,11 @@ static void print_fields(const struct cli *cli, const struct model_schema_object
         buf_auto_t type = BUF_INIT, text = BUF_INIT;
         model_explain_type(field, &type);
         model_explain_field(field, &text);
-        (void)fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "",
-                      output_tone(cli, TONE_BOLD), field->name, output_tone(cli, TONE_NONE),
-                      buf_text(&type), field->required ? "  required" : "");
+        fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "", output_tone(cli, TONE_BOLD),
+                field->name, output_tone(cli, TONE_NONE), buf_text(&type),
+                field->required ? "  required" : "");
         if (!recursive && text.size_bytes > 0)
-            (void)fprintf(cli->io.out, "%*s%s\n", 2 * depth + 4, "", buf_text(&text));
+            fprintf(cli->io.out, "%*s%s\n", 2 * depth + 4, "", buf_text(&text));
         if (recursive && field->object != NULL && depth < DEPTH_MAX)
             print_fields(cli, field->object, true, depth + 1);
     }
@@ -58,16 +58,16 @@ static void explain(const struct cli *cli, const struct model_kind_info *kind,
 {
     const struct model_schema_object *object = field != NULL ? field->object : kind->schema;
     buf_auto_t type = BUF_INIT, text = BUF_INIT;
-    (void)fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
+    fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
     if (field != NULL) {
         model_explain_type(field, &type);
         model_explain_field(field, &text);
-        (void)fprintf(cli->io.out, "FIELD:    %s  <%s>\n", field->name, buf_text(&type));
+        fprintf(cli->io.out, "FIELD:    %s  <%s>\n", field->name, buf_text(&type));
     }
     if (text.size_bytes > 0)
-        (void)fprintf(cli->io.out, "\n%s\n", buf_text(&text));
+        fprintf(cli->io.out, "\n%s\n", buf_text(&text));
     if (object != NULL) {
-        (void)fprintf(cli->io.out, "\nFIELDS\n");
+        fprintf(cli->io.out, "\nFIELDS\n");
         print_fields(cli, object, recursive, 1);
     }
 }

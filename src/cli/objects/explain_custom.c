@@ -29,7 +29,7 @@ static void print_description(const struct cli *cli, const json_t *schema, int i
         buf_auto_t line = BUF_INIT, plain = BUF_INIT;
         buf_append(&line, text, strcspn(text, "\n"));
         output_plain(&plain, buf_text(&line));
-        (void)fprintf(cli->io.out, "%*s%s\n", indent, "", buf_text(&plain));
+        fprintf(cli->io.out, "%*s%s\n", indent, "", buf_text(&plain));
         text += line.size_bytes + (text[line.size_bytes] == '\n');
     }
 }
@@ -40,10 +40,9 @@ static void print_fields(const struct cli *cli, json_t *schema, bool recursive, 
         buf_auto_t plain = BUF_INIT, type = BUF_INIT;
         json_t *element = element_of(field, &type);
         output_plain(&plain, name);
-        (void)fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "",
-                      output_tone(cli, TONE_BOLD), buf_text(&plain), output_tone(cli, TONE_NONE),
-                      buf_text(&type),
-                      json_list_has(json_object_get(schema, "required"), name) ? "  required" : "");
+        fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "", output_tone(cli, TONE_BOLD),
+                buf_text(&plain), output_tone(cli, TONE_NONE), buf_text(&type),
+                json_list_has(json_object_get(schema, "required"), name) ? "  required" : "");
         if (recursive)
             print_fields(cli, element, true, depth + 1);
         else
@@ -75,13 +74,12 @@ static int print_field(const struct cli *cli, const struct model_kind_info *kind
         element = element_of(schema, &type);
     }
     if (schema != NULL) {
-        (void)fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
+        fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
         if (last != NULL)
-            (void)fprintf(cli->io.out, "FIELD:    %s  <%s>\n", last, buf_text(&type));
-        (void)fputs(json_object_get(schema, "description") != NULL ? "\n" : "", cli->io.out);
+            fprintf(cli->io.out, "FIELD:    %s  <%s>\n", last, buf_text(&type));
+        fputs(json_object_get(schema, "description") != NULL ? "\n" : "", cli->io.out);
         print_description(cli, schema, 0);
-        (void)fputs(json_object_get(element, "properties") != NULL ? "\nFIELDS\n" : "",
-                    cli->io.out);
+        fputs(json_object_get(element, "properties") != NULL ? "\nFIELDS\n" : "", cli->io.out);
         print_fields(cli, element, recursive, 1);
     }
     return schema != NULL ? 0

@@ -95,8 +95,7 @@ static json_t *take_row(struct get *get, const json_t *table, size_t index)
         json_decref(get->definitions);
         get->definitions = json_incref(definitions);
     }
-    (void)json_object_set(json_object_get(row, "object"), COLUMNS_CELLS,
-                          json_object_get(row, "cells"));
+    json_object_set(json_object_get(row, "object"), COLUMNS_CELLS, json_object_get(row, "cells"));
     return json_object_get(row, "object");
 }
 
@@ -112,7 +111,7 @@ static void collect_rows(struct get *get, const struct resource *resource, json_
     if (client_call(get->client, &request, &table, &error) < 0)
         print_error(get, &error);
     for (size_t i = 0; i < json_array_size(json_object_get(table, "rows")); i++)
-        (void)json_array_append(objects, take_row(get, table, i));
+        json_array_append(objects, take_row(get, table, i));
 }
 
 /* Appends the objects that `resource` refers to. */
@@ -129,12 +128,12 @@ static void collect(struct get *get, const struct resource *resource, json_t *ob
                          &error) < 0)
             print_error(get, &error);
         else
-            (void)json_array_append_new(objects, json);
+            json_array_append_new(objects, json);
     } else if (resource_select(get->client, resource->kind, get->namespace_name,
                                buf_text(&get->selectors), &json, &error) < 0) {
         print_error(get, &error);
     } else {
-        (void)json_array_extend(objects, json);
+        json_array_extend(objects, json);
         json_decref(json);
     }
 }
@@ -151,7 +150,7 @@ static void show_table(struct get *get, const struct model_kind_info *kind, cons
     JSON_ARRAY_FOREACH (object, objects)
         columns_row(&columns, object, &get->table);
     if (get->gap)
-        (void)fputc('\n', get->cli->io.out);
+        fputc('\n', get->cli->io.out);
     table_print(&get->table, get->cli, get->headers);
     get->gap = get->headers;
 }
@@ -161,7 +160,7 @@ static void show_names(struct get *get, const struct model_kind_info *kind, cons
     JSON_ARRAY_FOREACH (object, objects) {
         buf_auto_t title = BUF_INIT;
         resource_title(kind, field_text(object, "metadata.name"), &title);
-        (void)fprintf(get->cli->io.out, "%s\n", buf_text(&title));
+        fprintf(get->cli->io.out, "%s\n", buf_text(&title));
     }
 }
 
@@ -171,7 +170,7 @@ static void show(struct get *get, const struct model_kind_info *kind, json_t *ob
     if (is_output(get, "name"))
         show_names(get, kind, objects);
     else if (get->found != NULL)
-        (void)json_array_extend(get->found, objects);
+        json_array_extend(get->found, objects);
     else
         show_table(get, kind, objects);
 }
@@ -182,7 +181,7 @@ static void hide_managed(const struct get *get, json_t *json)
     json_t *items = json_object_get(json, "items");
     if (get->managed_fields)
         return;
-    (void)json_object_del(json_object_get(json, "metadata"), "managedFields");
+    json_object_del(json_object_get(json, "metadata"), "managedFields");
     JSON_ARRAY_FOREACH (item, items)
         hide_managed(get, item);
 }
@@ -248,9 +247,9 @@ static void take_event(const struct watching *watching, const json_t *event)
     bool deleted = strcmp(field_text(event, "type"), "DELETED") == 0;
     bool same = json_equal(json_object_get(get->known, buf_text(&id)), object) == 1;
     if (deleted)
-        (void)json_object_del(get->known, buf_text(&id));
+        json_object_del(get->known, buf_text(&id));
     else
-        (void)json_object_set(get->known, buf_text(&id), object);
+        json_object_set(get->known, buf_text(&id), object);
     if (deleted || !same)
         show_change(get, watching->resource, object);
 }
@@ -282,7 +281,7 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
     get->known = json_object();
     JSON_ARRAY_FOREACH (object, objects) {
         identify(object, &id);
-        (void)json_object_set(get->known, buf_text(&id), object);
+        json_object_set(get->known, buf_text(&id), object);
     }
     (void)fflush(get->cli->io.out);
     resource_path(resource->kind, get->namespace_name, NULL, &path);
@@ -321,10 +320,9 @@ static int finish(struct get *get, const struct resources *resources)
     if (get->found == NULL) {
         if (get->shown_count == 0 && get->code == CLI_OK && get->namespace_name != NULL &&
             resources->items[0].kind->namespaced)
-            (void)fprintf(get->cli->io.err, "No resources found in %s namespace.\n",
-                          get->namespace_name);
+            fprintf(get->cli->io.err, "No resources found in %s namespace.\n", get->namespace_name);
         else if (get->shown_count == 0 && get->code == CLI_OK)
-            (void)fprintf(get->cli->io.err, "No resources found.\n");
+            fprintf(get->cli->io.err, "No resources found.\n");
         return get->code;
     }
     if (single && json_array_size(get->found) == 1)

@@ -21,10 +21,9 @@ static void show_action(const struct cli *cli, const json_t *pods, const char *a
         reason = field_text(pod, "reason");
     }
     if (count > 0 && reason[0] != '\0')
-        (void)fprintf(cli->io.out, "  %zu %s: %s\n", count, count == 1 ? one : many, reason);
+        fprintf(cli->io.out, "  %zu %s: %s\n", count, count == 1 ? one : many, reason);
     else if (count > 0)
-        (void)fprintf(cli->io.out, "  %zu %s on%s\n", count, count == 1 ? one : many,
-                      buf_text(&where));
+        fprintf(cli->io.out, "  %zu %s on%s\n", count, count == 1 ? one : many, buf_text(&where));
 }
 
 int plan_print(const struct cli *cli, struct client *client, const struct model_key *key,

@@ -34,8 +34,8 @@ static int delete_one(const struct prune *prune, const struct model_kind_info *k
     int result = client_delete(prune->client, buf_text(&path), error);
     resource_title(kind, name, &title);
     if (result == 0)
-        (void)fprintf(prune->cli->io.out, "%s pruned%s\n", buf_text(&title),
-                      prune->dry_run ? " (dry run)" : "");
+        fprintf(prune->cli->io.out, "%s pruned%s\n", buf_text(&title),
+                prune->dry_run ? " (dry run)" : "");
     return result;
 }
 

@@ -117,8 +117,8 @@ static json_t *metadata_patch(const struct patch_changes *changes, const char *f
         const char *equals = strchr(item, '=');
         buf_auto_t key = BUF_INIT;
         buf_append(&key, item, equals != NULL ? (size_t)(equals - item) : strlen(item) - 1);
-        (void)json_object_set_new(pairs, buf_text(&key),
-                                  equals != NULL ? json_string(equals + 1) : json_null());
+        json_object_set_new(pairs, buf_text(&key),
+                            equals != NULL ? json_string(equals + 1) : json_null());
     }
     return json_pack("{s:{s:o}}", "metadata", field, pairs);
 }
@@ -207,8 +207,8 @@ static int change_image(const json_t *pod_spec, const char *change, json_t *patc
         }
     }
     if (!found)
-        (void)error_set(error, ERROR_NOT_FOUND, "container '%.*s' not found; the containers are %s",
-                        (int)name_bytes, change, buf_text(&names));
+        error_set(error, ERROR_NOT_FOUND, "container '%.*s' not found; the containers are %s",
+                  (int)name_bytes, change, buf_text(&names));
     return found ? 0 : -1;
 }
 
@@ -244,7 +244,7 @@ static int set_images(struct cli *cli, const struct cli_arguments *arguments,
         return cli_fail(cli, &error);
     json_t *patch = images_patch(changes, resource->kind, object, &error);
     if (patch == NULL) {
-        (void)error_prefix(&error, "%s/%s", resource->kind->singular, resource->name);
+        error_prefix(&error, "%s/%s", resource->kind->singular, resource->name);
         return cli_fail(cli, &error);
     }
     return patch_all(cli, arguments, &(struct resources){.items = {*resource}, .count = 1}, NULL,

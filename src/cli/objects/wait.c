@@ -116,10 +116,10 @@ static int await(const struct waiting *waiting, const struct model_kind_info *ki
             client_sleep(waiting->client, POLL_MS);
     }
     if (met)
-        (void)fprintf(waiting->cli->io.out, "%s %s\n", buf_text(&title),
-                      waiting->wanted == WANTED_DELETED   ? "deleted"
-                      : waiting->wanted == WANTED_CREATED ? "created"
-                                                          : "condition met");
+        fprintf(waiting->cli->io.out, "%s %s\n", buf_text(&title),
+                waiting->wanted == WANTED_DELETED   ? "deleted"
+                : waiting->wanted == WANTED_CREATED ? "created"
+                                                    : "condition met");
     (void)fflush(waiting->cli->io.out);
     return result;
 }

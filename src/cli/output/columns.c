@@ -16,7 +16,7 @@ static const char *next_key(const char *keys, char key[static 320])
     size_t length = keys != NULL ? strcspn(keys, ",") : 0;
     if (keys == NULL || *keys == '\0')
         return NULL;
-    (void)snprintf(key, 320, "%.*s", (int)length, keys);
+    snprintf(key, 320, "%.*s", (int)length, keys);
     return keys + length + (keys[length] == ',');
 }
 

@@ -89,8 +89,7 @@ static void print_template(const struct format *format, const struct cli *cli, j
     for (size_t i = 0; i < text.size_bytes; i++)
         if (cli->io.color && text.data[i] < 0x20 && strchr("\n\t", text.data[i]) == NULL)
             text.data[i] = '?';
-    (void)fwrite(text.data != NULL ? text.data : (const uint8_t *)"", 1, text.size_bytes,
-                 cli->io.out);
+    fwrite(text.data != NULL ? text.data : (const uint8_t *)"", 1, text.size_bytes, cli->io.out);
 }
 
 static void add_row(const struct format *format, json_t *object, struct table *table)
@@ -157,9 +156,9 @@ void format_sort(const struct format *format, json_t *objects)
                                    .position = i};
     }
     qsort(order, count, sizeof(*order), compare);
-    (void)json_array_clear(objects);
+    json_array_clear(objects);
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(objects, order[i].object);
+        json_array_append_new(objects, order[i].object);
         json_decref(order[i].key);
     }
 }

@@ -105,9 +105,8 @@ static void print_line(const struct cli *cli, const struct edit *edit)
     MEM_AUTO char *text = mem_strndup(edit->line->text, edit->line->length);
     buf_auto_t plain = BUF_INIT;
     output_plain(&plain, text);
-    (void)fprintf(cli->io.out, "%s%c%s%s\n", tone != TONE_NONE ? output_tone(cli, tone) : "",
-                  edit->what, buf_text(&plain),
-                  tone != TONE_NONE ? output_tone(cli, TONE_NONE) : "");
+    fprintf(cli->io.out, "%s%c%s%s\n", tone != TONE_NONE ? output_tone(cli, tone) : "", edit->what,
+            buf_text(&plain), tone != TONE_NONE ? output_tone(cli, TONE_NONE) : "");
 }
 
 /* Returns the index just past the hunk that contains the change at `at`. A hunk ends where more
@@ -131,8 +130,8 @@ static void print_hunk(const struct cli *cli, const struct edits *edits, size_t 
         *old += edits->items[i].what != '+';
         *new += edits->items[i].what != '-';
     }
-    (void)fprintf(cli->io.out, "@@ -%zu,%zu +%zu,%zu @@\n", before - (before_count == 0),
-                  before_count, after - (after_count == 0), after_count);
+    fprintf(cli->io.out, "@@ -%zu,%zu +%zu,%zu @@\n", before - (before_count == 0), before_count,
+            after - (after_count == 0), after_count);
     for (size_t i = begin; i < end; i++)
         print_line(cli, &edits->items[i]);
 }
@@ -147,7 +146,7 @@ bool linediff_print(const struct cli *cli, const char *before_title, const char 
         if (edits.items[i].what == ' ')
             continue;
         if (!differs)
-            (void)fprintf(cli->io.out, "--- %s\n+++ %s\n", before_title, after_title);
+            fprintf(cli->io.out, "--- %s\n+++ %s\n", before_title, after_title);
         differs = true;
         size_t end = hunk_end(&edits, i);
         print_hunk(cli, &edits, i > CONTEXT_LINES ? i - CONTEXT_LINES : 0, end);

@@ -49,8 +49,8 @@ void output_progress(struct cli *cli, const char *format, ...)
     if (!cli->io.err_terminal)
         return;
     va_start(arguments, format);
-    (void)fputs("\r\033[K", cli->io.err);
-    (void)vfprintf(cli->io.err, format, arguments);
+    fputs("\r\033[K", cli->io.err);
+    vfprintf(cli->io.err, format, arguments);
     (void)fflush(cli->io.err);
     va_end(arguments);
 }
@@ -67,7 +67,7 @@ static int put_yaml(struct cli *cli, const char *sorted, struct error *error)
     json_auto_t *json = json_loads(sorted, 0, NULL);
     int result = model_yaml_write(json, &yaml, error);
     if (result == 0)
-        (void)fwrite(buf_text(&yaml), 1, yaml.size_bytes, cli->io.out);
+        fwrite(buf_text(&yaml), 1, yaml.size_bytes, cli->io.out);
     return result;
 }
 
@@ -80,7 +80,7 @@ int output_document(struct cli *cli, const json_t *json, bool yaml, struct error
     if (yaml)
         result = put_yaml(cli, text, error);
     else
-        (void)fprintf(cli->io.out, "%s\n", text);
+        fprintf(cli->io.out, "%s\n", text);
     free(text);
     return result;
 }
@@ -112,7 +112,7 @@ void output_warning(struct cli *cli, const char *text)
     if (output_warning_is_settled(cli, text))
         return;
     output_plain(&plain, strncmp(text, "warning: ", 9) == 0 ? text + 9 : text);
-    (void)fprintf(cli->io.err, "Warning: %s\n", buf_text(&plain));
+    fprintf(cli->io.err, "Warning: %s\n", buf_text(&plain));
 }
 
 /* Returns the number of digits of the number at `text`. A leading zero is not part of one. */
@@ -148,8 +148,8 @@ int output_finish(struct cli *cli, int code)
     if (fflush(cli->io.out) == 0 && ferror(cli->io.out) == 0)
         return code;
     if (!is_closed_pipe(cli->io.out))
-        (void)fprintf(cli->io.err, "shoal: cannot write the output: %s\n",
-                      errno != 0 ? strerror(errno) : "unknown error");
+        fprintf(cli->io.err, "shoal: cannot write the output: %s\n",
+                errno != 0 ? strerror(errno) : "unknown error");
     return CLI_FAILURE;
 }
 

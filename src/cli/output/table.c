@@ -67,9 +67,9 @@ static void put(const struct table *table, const struct cli *cli, size_t column,
     size_t fill = last ? 0 : table->widths[column] - output_width(text) + GAP;
     bool toned = tone != TONE_NONE && cli->io.color;
     if (column == 0 && table->indent != NULL)
-        (void)fputs(table->indent, out);
-    (void)fprintf(out, "%s%s%s%*s%s", toned ? output_tone(cli, tone) : "", text,
-                  toned ? output_tone(cli, TONE_NONE) : "", (int)fill, "", last ? "\n" : "");
+        fputs(table->indent, out);
+    fprintf(out, "%s%s%s%*s%s", toned ? output_tone(cli, tone) : "", text,
+            toned ? output_tone(cli, TONE_NONE) : "", (int)fill, "", last ? "\n" : "");
 }
 
 static void put_header(const struct table *table, const struct cli *cli, size_t column)
@@ -100,7 +100,7 @@ void table_print(struct table *table, const struct cli *cli, bool headers)
 void table_print_or(struct table *table, const struct cli *cli, FILE *out, const char *instead)
 {
     if (table_is_empty(table))
-        (void)fprintf(out, "%s\n", instead);
+        fprintf(out, "%s\n", instead);
     else
         table_print(table, cli, true);
 }

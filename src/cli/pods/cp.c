@@ -62,7 +62,7 @@ static void location_fini(struct location *location)
 static void print(void *user, const char *text)
 {
     const struct cli *cli = user;
-    (void)fprintf(cli->io.err, "shoal: %s\n", text);
+    fprintf(cli->io.err, "shoal: %s\n", text);
 }
 
 static void *work(void *user)
@@ -100,7 +100,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
     if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for copying files");
-    (void)signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
+    signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
     files.fd = fds[out ? 0 : 1];
     FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
     int result = thread_start(&thread, 0, work, &files, &ERROR_INIT);
@@ -114,7 +114,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
                           ret_code, error);
     bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
     /* Report a local failure, unless the remote command's failure caused it. That error is already
      * printed. */
     if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {

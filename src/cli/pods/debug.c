@@ -67,11 +67,11 @@ static json_t *create_patch(const struct debugging *debugging)
                   (int)debugging->input, "tty", (int)debugging->terminal);
     json_auto_t *command = json_array();
     for (size_t i = 1; i < cli_operands_count(arguments); i++)
-        (void)json_array_append_new(command, json_string(cli_operand(arguments, i)));
+        json_array_append_new(command, json_string(cli_operand(arguments, i)));
     if (json_array_size(command) > 0)
-        (void)json_object_set(container, "command", command);
+        json_object_set(container, "command", command);
     if (target != NULL)
-        (void)json_object_set_new(container, "targetContainerName", json_string(target));
+        json_object_set_new(container, "targetContainerName", json_string(target));
     return json_pack("{s:{s:[o]}}", "spec", "ephemeralContainers", container);
 }
 

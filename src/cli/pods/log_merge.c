@@ -101,7 +101,7 @@ static void consume(struct source *source, size_t size_bytes)
 static void finish_line(struct log_merge *merge)
 {
     if (merge->unfinished != NULL)
-        (void)fputc('\n', merge->cli->io.out);
+        fputc('\n', merge->cli->io.out);
     merge->unfinished = NULL;
 }
 
@@ -122,11 +122,11 @@ static void write_line(struct source *source, struct bytes line)
     const bool has_prefix = merge->options.prefix && merge->unfinished == NULL;
     size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
     if (has_prefix && io->color)
-        (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLORS_COUNT,
-                      source->pod, source->container);
+        fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLORS_COUNT,
+                source->pod, source->container);
     else if (has_prefix)
-        (void)fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);
-    (void)fwrite(text + from, 1, line.size_bytes - from, io->out);
+        fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);
+    fwrite(text + from, 1, line.size_bytes - from, io->out);
     merge->unfinished = text[line.size_bytes - 1] != '\n' ? source : NULL;
 }
 
@@ -200,8 +200,8 @@ static void end_source(struct source *source)
 static void print_error(struct source *source, const char *why)
 {
     if (!source->is_broken)
-        (void)fprintf(source->merge->cli->io.err, "shoal: pod %s, container %s: %s\n", source->pod,
-                      source->container, why);
+        fprintf(source->merge->cli->io.err, "shoal: pod %s, container %s: %s\n", source->pod,
+                source->container, why);
     source->is_broken = true;
 }
 
@@ -251,7 +251,7 @@ static void on_closed(void *context, const struct error *error)
 
 static void on_writable(void *context)
 {
-    (void)context; /* Nothing to do: the request fits in one write. */
+    /* Nothing to do: the request fits in one write. */
 }
 
 static void open_source(struct source *source)
@@ -376,7 +376,7 @@ struct log_merge *log_merge_new(struct cli *cli, struct client *client,
     TAILQ_INIT(&merge->queued);
     ASSERT(uv_timer_init(client_loop(client), &merge->timer) == 0);
     merge->timer.data = merge;
-    (void)uv_timer_start(&merge->timer, on_tick, REORDER_DELAY_MS, REORDER_DELAY_MS);
+    uv_timer_start(&merge->timer, on_tick, REORDER_DELAY_MS, REORDER_DELAY_MS);
     return merge;
 }
 
@@ -391,7 +391,7 @@ void log_merge_free(struct log_merge *merge)
     while ((source = TAILQ_FIRST(&merge->queued)) != NULL)
         source_free(&merge->queued, source);
     uv_close((uv_handle_t *)&merge->timer, NULL);
-    (void)uv_run(client_loop(merge->client), UV_RUN_NOWAIT);
+    uv_run(client_loop(merge->client), UV_RUN_NOWAIT);
     mem_free(merge);
 }
 
@@ -416,6 +416,6 @@ void log_merge_run(struct log_merge *merge, uint32_t duration_ms)
         if (replace_archives(merge))
             write_lines(merge);
         else
-            (void)uv_run(client_loop(merge->client), UV_RUN_ONCE);
+            uv_run(client_loop(merge->client), UV_RUN_ONCE);
     }
 }

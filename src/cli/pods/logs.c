@@ -121,9 +121,8 @@ static void explain_missing(struct client *client, const struct cli_arguments *a
     if (error->code == ERROR_NOT_FOUND && strchr(name, '/') == NULL &&
         resource_get(client, model_kind_info(MODEL_KIND_DEPLOYMENT), resource_namespace(arguments),
                      name, &deployment, &ignored) == 0)
-        (void)error_set(error, ERROR_NOT_FOUND,
-                        "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name,
-                        name);
+        error_set(error, ERROR_NOT_FOUND,
+                  "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name, name);
 }
 
 static int show_one(struct cli *cli, struct client *client, const struct cli_arguments *arguments,

@@ -130,7 +130,7 @@ static void take_pages(struct history *history, json_t *first, FILE *err)
         result = client_get(history->client, buf_text(&path), &page, &error);
     }
     if (result < 0)
-        (void)fprintf(err, "shoal: some logs of one node may be missing: %s\n", error.message);
+        fprintf(err, "shoal: some logs of one node may be missing: %s\n", error.message);
     json_decref(page);
 }
 
@@ -144,8 +144,8 @@ static int list_logs(struct history *history, FILE *err, struct error *error)
     JSON_ARRAY_FOREACH (page, pages)
         take_pages(history, page, err);
     JSON_ARRAY_FOREACH (item, missing)
-        (void)fprintf(err, "shoal: node %s did not respond, so its logs may be missing\n",
-                      json_text(item));
+        fprintf(err, "shoal: node %s did not respond, so its logs may be missing\n",
+                json_text(item));
     return result;
 }
 

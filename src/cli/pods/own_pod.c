@@ -18,7 +18,7 @@ int own_pod_create(struct own_pod *pod, json_t *manifest, struct error *error)
     int result =
         client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned), &created, error);
     if (result < 0 && strstr(error->message, MODEL_USER_NAMESPACES_LABEL) != NULL) {
-        (void)json_object_set_new(json_object_get(owned, "spec"), "hostUsers", json_false());
+        json_object_set_new(json_object_get(owned, "spec"), "hostUsers", json_false());
         result = client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned),
                                   &created, error);
     }

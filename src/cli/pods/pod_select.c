@@ -66,8 +66,8 @@ static int choose_pod(struct cli *cli, struct client *client, const struct model
     if (result == 0 && count == 0)
         result = pod_select_explain(kind, object, object_name, error);
     if (result == 0 && count > 1)
-        (void)fprintf(cli->io.err, "shoal: %s has %zu pods; using %s\n", object_name, count,
-                      buf_text(name));
+        fprintf(cli->io.err, "shoal: %s has %zu pods; using %s\n", object_name, count,
+                buf_text(name));
     return result;
 }
 

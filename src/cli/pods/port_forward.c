@@ -91,7 +91,6 @@ static void close_relay(struct relay *relay)
 static void on_shut_down(uv_shutdown_t *shutdown, int status)
 {
     struct relay *relay = shutdown->data;
-    (void)status;
     mem_free(shutdown);
     close_relay(relay);
 }
@@ -112,7 +111,7 @@ static void finish_relay(struct relay *relay)
 
 static void print_error(const struct relay *relay, const char *text)
 {
-    (void)fprintf(relay->port->forward->cli->io.err, "shoal: %s\n", text);
+    fprintf(relay->port->forward->cli->io.err, "shoal: %s\n", text);
 }
 
 /* ---- Local client to pod */
@@ -129,7 +128,6 @@ static void send_channel(struct relay *relay, uint8_t channel, struct bytes data
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct relay *relay = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(relay->bytes, sizeof(relay->bytes));
 }
 
@@ -143,7 +141,7 @@ static void on_read(uv_stream_t *tcp, ssize_t count, const uv_buf_t *buffer)
         send_channel(relay, CHANNEL_DATA,
                      (struct bytes){(const uint8_t *)buffer->base, (size_t)count});
         if (!relay->transport->is_writable(relay->stream))
-            (void)uv_read_stop(tcp);
+            uv_read_stop(tcp);
     } else if (count == UV_EOF) {
         send_channel(relay, CHANNEL_CLOSE, (struct bytes){&data_channel, 1});
     } else {
@@ -162,7 +160,6 @@ static void on_writable(void *context)
 
 static void on_written(uv_write_t *write, int status)
 {
-    (void)status;
     mem_free(write->data);
 }
 
@@ -188,8 +185,8 @@ static void take_message(struct relay *relay, const struct websocket_part *part)
     else if (relay->channel == CHANNEL_DATA && data.size_bytes > 0)
         forward(relay, data);
     else if (relay->channel == CHANNEL_ERROR)
-        (void)fprintf(relay->port->forward->cli->io.err, "shoal: %.*s\n", (int)data.size_bytes,
-                      (const char *)data.data);
+        fprintf(relay->port->forward->cli->io.err, "shoal: %.*s\n", (int)data.size_bytes,
+                (const char *)data.data);
 }
 
 static void on_frames(void *context, struct bytes data)
@@ -328,15 +325,14 @@ static int listen_on(struct forward *forward, struct port *port, const char *ip,
         return error_set(error, ERROR_UNAVAILABLE, "cannot listen on port %u: %s", port->local,
                          uv_strerror(status));
     (void)uv_tcp_getsockname(&port->listener, (struct sockaddr *)&address, &size);
-    (void)fprintf(forward->cli->io.out, "Forwarding from %s:%u -> %u\n", ip,
-                  ntohs(address.sin_port), port->remote);
+    fprintf(forward->cli->io.out, "Forwarding from %s:%u -> %u\n", ip, ntohs(address.sin_port),
+            port->remote);
     (void)fflush(forward->cli->io.out);
     return 0;
 }
 
 static void on_signal(uv_signal_t *signal, int number)
 {
-    (void)number;
     uv_stop(signal->loop);
 }
 
@@ -347,9 +343,9 @@ static void serve(struct forward *forward)
     static const int numbers[2] = {SIGINT, SIGTERM};
     for (size_t i = 0; i < 2; i++) {
         ASSERT(uv_signal_init(loop, &forward->signals[i]) == 0);
-        (void)uv_signal_start(&forward->signals[i], on_signal, numbers[i]);
+        uv_signal_start(&forward->signals[i], on_signal, numbers[i]);
     }
-    (void)uv_run(loop, UV_RUN_DEFAULT);
+    uv_run(loop, UV_RUN_DEFAULT);
     struct relay *relay = NULL;
     LIST_FOREACH (relay, &forward->relays, link)
         close_relay(relay);
@@ -387,7 +383,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     while (forward->client != NULL &&
            (forward->listening_count > 0 || !LIST_EMPTY(&forward->relays))) {
         forward->listening_count = 0;
-        (void)uv_run(client_loop(forward->client), UV_RUN_NOWAIT);
+        uv_run(client_loop(forward->client), UV_RUN_NOWAIT);
     }
     buf_fini(&forward->pod);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;

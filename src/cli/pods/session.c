@@ -67,7 +67,6 @@ static void send_size(struct session *session)
 
 static void on_resized(uv_signal_t *signal, int number)
 {
-    (void)number;
     send_size(signal->data);
 }
 
@@ -76,7 +75,7 @@ static void end_input(struct session *session)
     const uint8_t input = CHANNEL_INPUT;
     session->input = false;
     if (session->polling)
-        (void)uv_poll_stop(&session->poll);
+        uv_poll_stop(&session->poll);
     send_channel(session, CHANNEL_CLOSE, (struct bytes){&input, 1});
 }
 
@@ -109,13 +108,11 @@ static void pump_input(void *context)
     else if (client_can_send(session->client))
         (void)uv_poll_start(&session->poll, UV_READABLE, on_readable);
     else
-        (void)uv_poll_stop(&session->poll);
+        uv_poll_stop(&session->poll);
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-    (void)status;
-    (void)events;
     (void)forward_input(poll->data);
     pump_input(poll->data);
 }
@@ -132,9 +129,9 @@ static void take_status(struct session *session)
     else if (strcmp(field_text(cause, "reason"), "ExitCode") == 0)
         session->code = atoi(field_text(cause, "message"));
     else if (session->failure != NULL)
-        (void)error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));
+        error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));
     else
-        (void)fprintf(session->cli->io.err, "shoal: %s\r\n", field_text(status, "message"));
+        fprintf(session->cli->io.err, "shoal: %s\r\n", field_text(status, "message"));
 }
 
 static void take_message(struct session *session, const struct websocket_part *part)
@@ -151,7 +148,7 @@ static void take_message(struct session *session, const struct websocket_part *p
         return;
     }
     FILE *out = session->channel == CHANNEL_ERROR ? session->err : session->out;
-    (void)fwrite(data.data, 1, data.size_bytes, out);
+    fwrite(data.data, 1, data.size_bytes, out);
     (void)fflush(out);
 }
 
@@ -187,7 +184,7 @@ static int open_input(struct session *session, struct error *error)
         ASSERT(uv_signal_init(client_loop(session->client), &session->resized) == 0);
         session->resized.data = session;
         session->listening = true;
-        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH);
+        uv_signal_start(&session->resized, on_resized, SIGWINCH);
     }
     struct stat status;
     session->is_file =
@@ -209,7 +206,7 @@ static void restore_terminal(struct session *session)
         uv_close((uv_handle_t *)&session->poll, NULL);
     if (session->listening)
         uv_close((uv_handle_t *)&session->resized, NULL);
-    (void)uv_run(client_loop(session->client), UV_RUN_NOWAIT);
+    uv_run(client_loop(session->client), UV_RUN_NOWAIT);
     buf_fini(&session->status);
 }
 

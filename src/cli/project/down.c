@@ -43,8 +43,8 @@ static void add_user(json_t *users, const struct model_kind_info *kind, const js
     JSON_ARRAY_FOREACH (volume, field_at(pod, "spec.volumes")) {
         const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
         if (json_object_get(users, claim) == NULL)
-            (void)json_object_set_new(users, claim,
-                                      json_sprintf("%s %s", kind->singular, project_name(object)));
+            json_object_set_new(users, claim,
+                                json_sprintf("%s %s", kind->singular, project_name(object)));
     }
 }
 
@@ -116,7 +116,7 @@ static int remove_volumes(const struct project *project, const json_t *objects,
         if (reason.size_bytes > 0)
             project_print(project, object, buf_text(&reason));
         else
-            (void)json_array_append(doomed, object);
+            json_array_append(doomed, object);
     }
     return project_delete(project, doomed, is_volume_kind, error);
 }
@@ -129,7 +129,7 @@ static int list_one_offs(const struct project *project, json_t *objects, struct 
         return -1;
     JSON_ARRAY_FOREACH (pod, pods)
         if (project_label(pod, MODEL_LABEL_COMPOSE_ONE_OFF)[0] != '\0')
-            (void)json_array_append(objects, pod);
+            json_array_append(objects, pod);
     return 0;
 }
 
@@ -146,8 +146,8 @@ static int remove_project(const struct project *project, const struct cli_argume
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
                       remove_volumes(project, objects, deletes_volumes, error) < 0;
     if (!has_failed && json_array_size(objects) == 0)
-        (void)fprintf(project->cli->io.err, "Namespace %s has nothing of project %s.\n",
-                      project->namespace_name, project->compose->name);
+        fprintf(project->cli->io.err, "Namespace %s has nothing of project %s.\n",
+                project->namespace_name, project->compose->name);
     return has_failed ? -1 : 0;
 }
 

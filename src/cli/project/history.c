@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
@@ -44,7 +45,7 @@ static json_t *sort_revisions(const json_t *objects)
         while (at > 0 && project_history_number(json_array_get(revisions, at - 1)) >
                              project_history_number(object))
             at--;
-        (void)json_array_insert(revisions, at, object);
+        json_array_insert(revisions, at, object);
     }
     return revisions;
 }
@@ -112,7 +113,7 @@ static json_t *new_revision(const struct project *project, long number, const ch
                             const char *cause)
 {
     char name[96];
-    (void)snprintf(name, sizeof(name), "%s-revision-%ld", project->compose->label, number);
+    TEXT_FORMAT(name, "%s-revision-%ld", project->compose->label, number);
     for (char *c = name; (c = strchr(c, '_')) != NULL;)
         *c = '-';
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s, s:o}, s:{s:s, s:s}}, s:b, s:{s:s}}", "apiVersion",
@@ -138,8 +139,8 @@ int project_history_add(const struct project *project, json_t *revisions, const 
         json_t *revision = new_revision(project, number, text, cause);
         result = project_write(project, "POST", revision, "application/json", revision, error);
         if (result < 0)
-            (void)error_prefix(error, "cannot record revision %ld", number);
-        (void)json_array_append_new(revisions, revision);
+            error_prefix(error, "cannot record revision %ld", number);
+        json_array_append_new(revisions, revision);
     }
     free(text);
     return result;
@@ -153,7 +154,7 @@ int project_history_set_result(const struct project *project, json_t *revisions,
         return 0;
     json_auto_t *patch =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", HISTORY_ANNOTATION_RESULT, result);
-    (void)json_object_update_recursive(revision, patch);
+    json_object_update_recursive(revision, patch);
     return project_write(project, "PATCH", revision, PATCH_MERGE, patch, error);
 }
 
@@ -164,7 +165,7 @@ int project_history_set_result(const struct project *project, json_t *revisions,
 static void drop_mentioned(json_t *unused, json_t *value)
 {
     if (json_is_string(value))
-        (void)json_object_del(unused, json_text(value));
+        json_object_del(unused, json_text(value));
     JSON_OBJECT_FOREACH (key, item, value)
         drop_mentioned(unused, item);
     JSON_ARRAY_FOREACH (item, value)
@@ -240,7 +241,7 @@ int project_history_collect(const struct project *project, struct error *error)
         long user = strtol(project_annotation(config, HISTORY_ANNOTATION_USED_BY), NULL, 10);
         if (field_true(config, "immutable") && project_history_number(config) == 0 &&
             user <= project_history_number(newest_of(revisions)))
-            (void)json_object_set(unused, project_name(config), config);
+            json_object_set(unused, project_name(config), config);
     }
     has_failed = has_failed || trim_revisions(project, revisions, unused, error) < 0 ||
                  drop_used(project, unused, error) < 0;

@@ -59,10 +59,10 @@ static int override_model(const struct up *up, struct error *error)
     if (model == NULL)
         return 0; /* up_select() reports it. */
     if (entrypoint != NULL || json_array_size(command) > 0)
-        (void)json_object_set(model, "command", command);
+        json_object_set(model, "command", command);
     if (entrypoint != NULL)
-        (void)json_object_set_new(model, "entrypoint",
-                                  compose_project_split_command(up->project.compose, entrypoint));
+        json_object_set_new(model, "entrypoint",
+                            compose_project_split_command(up->project.compose, entrypoint));
     return override_text(model, "user", cli_value(arguments, "user"), error) < 0
                ? -1
                : override_text(model, "working_dir", cli_value(arguments, "workdir"), error);
@@ -79,25 +79,24 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
         "{s:s, s:s, s:{s:o, s:{s:s}}, s:{s:s}}", "apiVersion", "v1", "kind", "Pod", "metadata",
         "generateName", json_sprintf("%.45s-run-", project_name(service->workload)), "labels",
         MODEL_LABEL_COMPOSE_ONE_OFF, "true", "spec", "restartPolicy", "Never");
-    (void)json_object_update_recursive(pod, patch);
+    json_object_update_recursive(pod, patch);
     json_t *container = json_array_get(field_at(spec, "containers"), 0);
-    (void)json_object_del(container, "ports");
-    (void)json_object_del(container, "readinessProbe");
-    (void)json_object_del(container, "startupProbe");
-    (void)json_object_del(field_at(pod, "metadata.annotations"),
-                          MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
-    (void)json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_MAY_COMPLETE);
-    (void)json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_AWAIT_PORTS);
-    (void)json_object_del(spec, "topologySpreadConstraints");
-    (void)json_object_del(field_at(spec, "affinity"), "podAntiAffinity");
+    json_object_del(container, "ports");
+    json_object_del(container, "readinessProbe");
+    json_object_del(container, "startupProbe");
+    json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
+    json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_MAY_COMPLETE);
+    json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_AWAIT_PORTS);
+    json_object_del(spec, "topologySpreadConstraints");
+    json_object_del(field_at(spec, "affinity"), "podAntiAffinity");
     /* The service's name must lead to the service, as in `run db psql -h db`. */
     if (field_at(service_model(up->project.compose, service->name), "hostname") == NULL)
-        (void)json_object_del(spec, "hostname");
+        json_object_del(spec, "hostname");
     JSON_ARRAY_FOREACH (volume, field_at(spec, "volumes")) {
         if (json_list_has(service->anonymous_claims,
                           field_text(volume, "persistentVolumeClaim.claimName"))) {
-            (void)json_object_del(volume, "persistentVolumeClaim");
-            (void)json_object_set_new(volume, "emptyDir", json_object());
+            json_object_del(volume, "persistentVolumeClaim");
+            json_object_set_new(volume, "emptyDir", json_object());
         }
     }
     return pod;
@@ -114,7 +113,7 @@ static void drop_needless(const struct up *up, const struct up_service *target)
         if (project_kind(manifest)->owns_volume_data
                 ? json_list_has(target->compose->anonymous_claims, project_name(manifest))
                 : up_is_route(manifest) && up_service_of(up, manifest) == target)
-            (void)json_array_remove(manifests, i);
+            json_array_remove(manifests, i);
     }
 }
 
@@ -173,7 +172,7 @@ json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments)
         compose_project_convert(up.project.compose) == 0)
         pod = prepare(&up, &error);
     if (pod == NULL && error.code != ERROR_NONE)
-        (void)cli_fail(cli, &error);
+        cli_fail(cli, &error);
     cli->io.out = out;
     up_fini(&up);
     return pod;

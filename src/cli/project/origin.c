@@ -100,7 +100,7 @@ void origin_record(const struct project *project, const struct cli_arguments *ar
             result = project_write(project, "PATCH", object, PATCH_MERGE, patch, &error);
     }
     if (result < 0) {
-        (void)error_prefix(&error, "cannot record the project's directory");
+        error_prefix(&error, "cannot record the project's directory");
         output_warning(project->cli, error.message);
     }
 }

@@ -94,7 +94,7 @@ void project_wait_for(const struct project *project, struct project_wait *wait, 
     if (now_ms >= wait->next_ms && strcmp(reason, buf_text(&wait->printed)) != 0) {
         output_progress_end(project->cli);
         (void)fflush(project->cli->io.out);
-        (void)fprintf(project->cli->io.err, "Waiting: %s\n", reason);
+        fprintf(project->cli->io.err, "Waiting: %s\n", reason);
         buf_clear(&wait->printed);
         buf_append_text(&wait->printed, reason);
         wait->next_ms = now_ms + WAIT_NEXT_MESSAGE_MS;
@@ -126,7 +126,7 @@ static void add_unowned(json_t *objects, const struct model_kind_info *kind, con
         if (json_array_size(field_at(item, "metadata.ownerReferences")) == 0 &&
             json_object_set_new(item, "apiVersion", json_string(kind->api_version)) == 0 &&
             json_object_set_new(item, "kind", json_string(kind->name)) == 0)
-            (void)json_array_append(objects, item);
+            json_array_append(objects, item);
     }
 }
 
@@ -294,7 +294,7 @@ int project_delete(const struct project *project, const json_t *objects,
         if (result == 0)
             project_print(project, object, "deleted");
         if (has_pods(project_kind(object)) && !project->is_dry_run)
-            (void)json_array_append(workloads, object);
+            json_array_append(workloads, object);
     }
     if (result == 0 && json_array_size(workloads) > 0)
         result = await_pods(project, workloads, error);

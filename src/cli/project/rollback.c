@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
@@ -55,13 +56,12 @@ static const json_t *find_target(const struct project *project, const json_t *re
             0)
             target = json_array_get(revisions, i);
     if (target == NULL)
-        (void)error_set(error, ERROR_NOT_FOUND,
-                        "project %s has no %s%s; to list its revisions, run: shoal rollback %s -n "
-                        "%s --list",
-                        project->compose->label,
-                        number != NULL ? "revision " : "earlier revision that succeeded",
-                        number != NULL ? number : "", project->compose->label,
-                        project->namespace_name);
+        error_set(error, ERROR_NOT_FOUND,
+                  "project %s has no %s%s; to list its revisions, run: shoal rollback %s -n "
+                  "%s --list",
+                  project->compose->label,
+                  number != NULL ? "revision " : "earlier revision that succeeded",
+                  number != NULL ? number : "", project->compose->label, project->namespace_name);
     return target;
 }
 
@@ -79,11 +79,11 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     }
     up->project.writes_as_editor = project_history_is_by_tenant(target);
     up_add_services(up, UP_WAITING);
-    (void)snprintf(cause, sizeof(cause), "rollback to revision %ld", number);
-    (void)fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld\n", label, number);
+    TEXT_FORMAT(cause, "rollback to revision %ld", number);
+    fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld\n", label, number);
     int result = up_check_references(up, error);
     if (result < 0)
-        (void)error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
+        error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
     else if (up_validate(up, error) < 0 || up_check_image_volumes(up, error) < 0 ||
              up_place(up, error) < 0 || project_list(&up->project, &objects, error) < 0)
         result = -1;
@@ -92,11 +92,11 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
         result = up_deploy(up, objects, orphans, cause, error);
     }
     if (result < 0 && error->code == ERROR_DENIED && up->project.writes_as_editor)
-        (void)fprintf(up->project.cli->io.err,
-                      "Revision %ld gets only the rights of an editor, because a user other than a "
-                      "cluster administrator has written it. To use your own rights, run `shoal "
-                      "up` with the earlier files.\n",
-                      number);
+        fprintf(up->project.cli->io.err,
+                "Revision %ld gets only the rights of an editor, because a user other than a "
+                "cluster administrator has written it. To use your own rights, run `shoal "
+                "up` with the earlier files.\n",
+                number);
     up_fini(up);
     return result;
 }

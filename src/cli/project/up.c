@@ -64,7 +64,7 @@ static void drop_listed(json_t *objects, const json_t *manifests)
 {
     for (size_t i = json_array_size(objects); i-- > 0;)
         if (project_find(manifests, json_array_get(objects, i)) != NULL)
-            (void)json_array_remove(objects, i);
+            json_array_remove(objects, i);
 }
 
 /* As in Compose, a service whose profile is inactive is not an orphan. */
@@ -83,7 +83,7 @@ static void drop_inactive(const struct up *up, json_t *orphans)
     } else {
         output_warning(up->project.cli, "nothing is pruned: the project cannot be loaded with all "
                                         "of its profiles, or was read from stdin");
-        (void)json_array_clear(orphans);
+        json_array_clear(orphans);
     }
     compose_project_free(whole);
     if (loading.err != NULL)

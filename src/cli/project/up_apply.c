@@ -18,7 +18,7 @@ static int prefix_title(const json_t *object, struct error *error)
 {
     buf_auto_t title = BUF_INIT;
     resource_title(project_kind(object), project_name(object), &title);
-    (void)error_prefix(error, "%s", buf_text(&title));
+    error_prefix(error, "%s", buf_text(&title));
     return -1;
 }
 
@@ -26,7 +26,7 @@ static void print_warnings(const struct up *up, const struct client_response *re
 {
     for (size_t i = 0; i < response->warnings_count; i++)
         if (json_object_get(up->warnings, response->warnings[i]) == NULL) {
-            (void)json_object_set_new(up->warnings, response->warnings[i], json_true());
+            json_object_set_new(up->warnings, response->warnings[i], json_true());
             output_warning(up->project.cli, response->warnings[i]);
         }
 }
@@ -43,7 +43,7 @@ static int send_manifest(const struct project *project, json_t *manifest, bool i
     buf_auto_t query = BUF_INIT;
     if (!model_key_set(&item.object.key, project_kind(manifest)->kind, project->namespace_name,
                        project_name(manifest))) {
-        (void)error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
+        error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
         return -1;
     }
     buf_append_text(&query, is_dry_run ? QUERY "&dryRun=All" : QUERY);
@@ -66,8 +66,8 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     if (result == 0)
         ret_applied->object =
             json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
-    (void)snprintf(ret_applied->result, RESULT_BYTES, "%s",
-                   response.result[0] != '\0' ? response.result : "configured");
+    snprintf(ret_applied->result, RESULT_BYTES, "%s",
+             response.result[0] != '\0' ? response.result : "configured");
     client_response_fini(&response);
     return result;
 }
@@ -111,8 +111,8 @@ static int try_manifest(const struct up *up, json_t *manifest, const json_t *liv
     struct applied applied;
     json_auto_t *tried = json_deep_copy(manifest);
     if (live != NULL && project_kind(manifest)->runs_to_completion)
-        (void)json_object_set_new(json_object_get(tried, "metadata"), "name",
-                                  json_sprintf("%.50s-dry-run", project_name(manifest)));
+        json_object_set_new(json_object_get(tried, "metadata"), "name",
+                            json_sprintf("%.50s-dry-run", project_name(manifest)));
     int result = apply(up, tried, true, &applied, error);
     json_decref(applied.object);
     return result;
@@ -153,7 +153,7 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
         json_decref(service->live);
         service->live = json_incref(live);
     } else if (service != NULL && live != NULL && up_is_route(manifest)) {
-        (void)json_array_append(service->routes, manifest);
+        json_array_append(service->routes, manifest);
     }
     json_decref(live);
     return result < 0 ? prefix_title(manifest, error) : 0;
@@ -163,7 +163,7 @@ int up_validate(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
     for (size_t i = 0; i < up->services_count; i++)
-        (void)json_array_clear(up->services[i].routes);
+        json_array_clear(up->services[i].routes);
     JSON_ARRAY_FOREACH (manifest, manifests) {
         if (up_is_selected(up, manifest) && validate(up, manifest, error) < 0)
             return error_prefix(error, "nothing was changed");
@@ -193,15 +193,15 @@ static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 static void add_rules(json_t *spec, const json_t *other, const char *direction)
 {
     json_t *rules = json_array();
-    (void)json_array_extend(rules, json_object_get(spec, direction));
+    json_array_extend(rules, json_object_get(spec, direction));
     JSON_ARRAY_FOREACH (rule, json_object_get(other, direction)) {
         bool is_listed = false;
         JSON_ARRAY_FOREACH (item, rules)
             is_listed |= json_equal(rule, item) != 0;
         if (!is_listed)
-            (void)json_array_append(rules, rule);
+            json_array_append(rules, rule);
     }
-    (void)json_object_set_new(spec, direction, rules);
+    json_object_set_new(spec, direction, rules);
 }
 
 /* Returns a new manifest that allows what either policy does. A project's policies always limit
@@ -213,10 +213,10 @@ static json_t *unite_policies(const json_t *manifest, const json_t *live, const 
     add_rules(spec, field_at(live, "spec"), "egress");
     if (json_array_size(field_at(live, "spec.policyTypes")) < 2 ||
         json_array_size(field_at(spec, "policyTypes")) < 2) {
-        (void)json_object_set_new(spec, "policyTypes", json_pack("[s]", "Ingress"));
-        (void)json_object_del(spec, "egress");
+        json_object_set_new(spec, "policyTypes", json_pack("[s]", "Ingress"));
+        json_object_del(spec, "egress");
     }
-    (void)json_object_set_new(united, "spec", spec);
+    json_object_set_new(united, "spec", spec);
     return united;
 }
 
@@ -304,7 +304,7 @@ static int restart(const struct project *project, struct applied *applied, struc
                   UP_ANNOTATION_RESTARTED,
                   json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
     int result = project_write(project, "PATCH", applied->object, PATCH_MERGE, patch, error);
-    (void)snprintf(applied->result, RESULT_BYTES, "restarted");
+    snprintf(applied->result, RESULT_BYTES, "restarted");
     return result;
 }
 
@@ -334,7 +334,7 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     service->is_replaced =
         !json_equal(compose_pod_template(service->live), compose_pod_template(applied.object));
     if (service->is_replaced && strcmp(applied.result, "unchanged") == 0)
-        (void)snprintf(applied.result, RESULT_BYTES, "configured"); /* By up_replace_template(). */
+        snprintf(applied.result, RESULT_BYTES, "configured"); /* By up_replace_template(). */
     if (result == 0 && restarts && !service->is_replaced &&
         !project_kind(manifest)->has_indirect_pods) {
         service->is_replaced = true;

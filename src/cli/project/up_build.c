@@ -29,7 +29,7 @@ struct inputs {
 /* Takes ownership of `string`. */
 static const char *keep(struct inputs *inputs, json_t *string)
 {
-    (void)json_array_append_new(inputs->strings, string);
+    json_array_append_new(inputs->strings, string);
     return json_text(string);
 }
 
@@ -42,7 +42,7 @@ static const char *keep_file(struct inputs *inputs, const void *data, size_t siz
     inputs->fds[inputs->fds_count++] = fd;
     if (fd >= 0 && fd_write_all(fd, data, size_bytes) == 0 && lseek(fd, 0, SEEK_SET) == 0)
         return keep(inputs, json_sprintf("/dev/fd/%d", fd));
-    (void)error_set_errno(error, errno, "cannot create a temporary file");
+    error_set_errno(error, errno, "cannot create a temporary file");
     return NULL;
 }
 
@@ -174,8 +174,8 @@ static int build_service(struct up *up, const struct up_service *service, struct
     /* The file's own names would replace images in every namespace. */
     build.tags =
         is_cluster_wide ? json_pack("[o]", cluster_image_of(up, service)) : json_incref(build.tags);
-    (void)fprintf(up->project.cli->io.out, "Building %s%s\n", service->compose->name,
-                  is_cluster_wide ? " for the whole cluster, because it runs with privileges" : "");
+    fprintf(up->project.cli->io.out, "Building %s%s\n", service->compose->name,
+            is_cluster_wide ? " for the whole cluster, because it runs with privileges" : "");
     int result = build_image(up, &build, is_cluster_wide ? NULL : up->project.namespace_name,
                              &reference, error);
     if (result == 0)

@@ -105,7 +105,7 @@ static void rename_reference(void *context, const struct model_kind_info *kind, 
     if (kind != project_kind(renaming->manifest) ||
         strcmp(json_text(json_object_get(holder, key)), project_name(renaming->manifest)) != 0)
         return;
-    (void)json_object_set(holder, key, renaming->name);
+    json_object_set(holder, key, renaming->name);
     renaming->is_used = true;
 }
 
@@ -116,18 +116,18 @@ int up_name_configs(struct up *up, struct error *error)
     for (size_t i = json_array_size(manifests); i-- > 0 && result == 0;) {
         json_t *manifest = json_array_get(manifests, i);
         /* The names in the template take the place of the checksum. */
-        (void)json_object_del(field_at(compose_pod_template(manifest), "metadata.annotations"),
-                              COMPOSE_ANNOTATION_CHECKSUM);
+        json_object_del(field_at(compose_pod_template(manifest), "metadata.annotations"),
+                        COMPOSE_ANNOTATION_CHECKSUM);
         if (!project_kind(manifest)->holds_data)
             continue;
         if (existing == NULL)
             result = project_list_configs(&up->project, &existing, error);
         struct renaming renaming = {.manifest = manifest, .name = choose_name(manifest, existing)};
         each_reference(up, rename_reference, &renaming);
-        (void)json_object_set_new(json_object_get(manifest, "metadata"), "name", renaming.name);
-        (void)json_object_set_new(manifest, "immutable", json_true());
+        json_object_set_new(json_object_get(manifest, "metadata"), "name", renaming.name);
+        json_object_set_new(manifest, "immutable", json_true());
         if (!renaming.is_used)
-            (void)json_array_remove(manifests, i);
+            json_array_remove(manifests, i);
     }
     json_decref(existing);
     return result;
@@ -197,7 +197,7 @@ int up_reserve_configs(const struct up *up, long revision, struct error *error)
         .project = &up->project, .reservation = reservation, .error = error};
     JSON_ARRAY_FOREACH (manifest, up->project.compose->objects) {
         if (project_kind(manifest)->holds_data)
-            (void)json_object_update_recursive(manifest, reservation);
+            json_object_update_recursive(manifest, reservation);
     }
     if (up->is_rollback)
         each_reference(up, check_reference, &check);

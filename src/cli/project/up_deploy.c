@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
@@ -48,7 +49,7 @@ json_t *up_orphans(const json_t *objects, const json_t *manifests)
     json_t *orphans = json_array();
     JSON_ARRAY_FOREACH (object, objects) {
         if (!project_kind(object)->holds_data && project_find(manifests, object) == NULL)
-            (void)json_array_append(orphans, object);
+            json_array_append(orphans, object);
     }
     return orphans;
 }
@@ -58,7 +59,7 @@ static void add_holding(json_t *holdings, const char *type, const char *name)
     buf_auto_t key = BUF_INIT;
     buf_printf(&key, "%s %s", type, name);
     if (name[0] != '\0')
-        (void)json_object_set_new(holdings, buf_text(&key), json_true());
+        json_object_set_new(holdings, buf_text(&key), json_true());
 }
 
 /* Returns a new set of what two versions of a service cannot have at the same time. */
@@ -76,7 +77,7 @@ static json_t *holdings_of(const json_t *workload)
     }
     JSON_ARRAY_FOREACH (item, field_at(container, "ports")) {
         char port[24];
-        (void)snprintf(port, sizeof(port), "%lld", (long long)field_number(item, "hostPort", 0));
+        TEXT_FORMAT(port, "%lld", (long long)field_number(item, "hostPort", 0));
         add_holding(holdings, "port", port);
     }
     JSON_OBJECT_FOREACH (resource, item, field_at(container, "resources.limits"))
@@ -121,7 +122,7 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
     const struct project *project = &up->project;
     json_auto_t *early = json_array(), *late = json_array();
     JSON_ARRAY_FOREACH (orphan, orphans)
-        (void)json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
+        json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
                       project_delete(project, early, project_is_policy_kind, error) < 0 ||
                       up_apply_supporting(up, objects, error) < 0 || up_start(up, error) < 0 ||
@@ -158,7 +159,7 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
     json_object_foreach_safe(snapshot, next, key, entry)
     {
         if (!up_is_selected(up, json_object_get(entry, "object")))
-            (void)json_object_del(snapshot, key);
+            json_object_del(snapshot, key);
     }
     *ret_is_proven = true;
     json_object_foreach(last, key, entry)
@@ -167,7 +168,7 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
         if (json_object_get(snapshot, key) != NULL || project_find(objects, object) == NULL ||
             project_find(orphans, object) != NULL)
             continue;
-        (void)json_object_set(snapshot, key, entry);
+        json_object_set(snapshot, key, entry);
         *ret_is_proven &= json_equal(entry, json_object_get(proven, key)) != 0;
         /* A copy of a tenant's manifest must not pass for an administrator's. */
         author.writes_as_editor |= project_history_is_by_tenant(base);
@@ -184,7 +185,7 @@ static void finish_revision(const struct up *up, json_t *revisions, const char *
     if (project_history_set_result(&up->project, revisions, result, &error) == 0 &&
         project_history_collect(&up->project, &error) == 0)
         return;
-    (void)error_prefix(&error, "cannot update the project's revisions");
+    error_prefix(&error, "cannot update the project's revisions");
     output_warning(up->project.cli, error.message);
 }
 
@@ -196,10 +197,10 @@ static void suggest_rollback(const struct up *up, const json_t *revisions)
     for (size_t i = 0; i < up->services_count && !up->reverts; i++)
         has_bad_template |= up->services[i].stage == UP_FAILED && up->services[i].is_replaced;
     if (previous != NULL && !up->is_rollback)
-        (void)fprintf(
-            project->cli->io.err, "%sTo go back to revision %ld, run: shoal rollback %s -n %s\n",
-            has_bad_template ? "Pods that are replaced may get the failed version. " : "",
-            project_history_number(previous), project->compose->label, project->namespace_name);
+        fprintf(project->cli->io.err,
+                "%sTo go back to revision %ld, run: shoal rollback %s -n %s\n",
+                has_bad_template ? "Pods that are replaced may get the failed version. " : "",
+                project_history_number(previous), project->compose->label, project->namespace_name);
 }
 
 static long newest_number(const json_t *revisions)

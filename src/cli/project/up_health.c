@@ -166,7 +166,7 @@ static bool has_failed(struct up_service *service)
     const json_t *failure =
         field_find(field_at(service->live, "status.conditions"), "type", "Failed");
     if (strcmp(field_text(failure, "status"), "True") == 0)
-        (void)error_set(&error, ERROR_IO, "%s", field_text(failure, "message"));
+        error_set(&error, ERROR_IO, "%s", field_text(failure, "message"));
     else if (rollout_check_progress(service->live, service->compose->name, &error) == 0)
         return false;
     if (service->problem.size_bytes == 0)
@@ -277,7 +277,7 @@ static void print_lines(FILE *out, const char *text)
         buf_clear(&plain);
         buf_append(&line, text, length);
         output_plain(&plain, buf_text(&line));
-        (void)fprintf(out, "  | %s\n", buf_text(&plain));
+        fprintf(out, "  | %s\n", buf_text(&plain));
         text += length + (text[length] == '\n');
     }
 }
@@ -312,11 +312,11 @@ void up_explain(const struct up *up, const struct up_service *service)
     if (reason.size_bytes == 0)
         buf_append_text(&reason, buf_text(&service->activity));
     output_progress_end(project->cli);
-    (void)fprintf(project->cli->io.err, "Service %s is not ready%s%s\n", service->compose->name,
-                  reason.size_bytes > 0 ? ": " : "", buf_text(&reason));
+    fprintf(project->cli->io.err, "Service %s is not ready%s%s\n", service->compose->name,
+            reason.size_bytes > 0 ? ": " : "", buf_text(&reason));
     if (pod[0] != '\0' && !print_log(project, pod, LOG_QUERY))
         (void)print_log(project, pod, LOG_QUERY "&previous=true");
-    (void)fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s%s\n",
-                  pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
-                  project_name(workload), project->namespace_name, pod[0] != '\0' ? LOG_HINT : "");
+    fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s%s\n",
+            pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
+            project_name(workload), project->namespace_name, pod[0] != '\0' ? LOG_HINT : "");
 }

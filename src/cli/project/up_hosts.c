@@ -116,7 +116,7 @@ static void add_pod_places(const struct up *up, const json_t *group, const json_
         const char *path = find_overlap(group, compose_host_path(volume));
         if (path == NULL)
             continue;
-        (void)json_object_set_new(places, node, json_string(path));
+        json_object_set_new(places, node, json_string(path));
         /* An editor can put the project's labels on any other pod. */
         *is_proven |=
             service != NULL && model_pod_belongs_to(pod, field_text(service->live, "metadata.uid"));
@@ -134,8 +134,8 @@ static int find_places(const struct up *up, const json_t *group, json_t *places,
         return -1;
     JSON_OBJECT_FOREACH (path, node, record)
         if (find_overlap(group, path) != NULL)
-            (void)json_object_set_new(places, current_name(up, json_text(node)),
-                                      json_string(find_overlap(group, path)));
+            json_object_set_new(places, current_name(up, json_text(node)),
+                                json_string(find_overlap(group, path)));
     *ret_is_proven = json_object_size(places) > 0;
     JSON_ARRAY_FOREACH (pod, pods)
         add_pod_places(up, group, pod, places, ret_is_proven);
@@ -184,7 +184,7 @@ int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
     if (find_places(up, group, places, &is_proven, error) < 0)
         return -1;
     if (named != NULL)
-        (void)json_object_del(places, named);
+        json_object_del(places, named);
     JSON_OBJECT_FOREACH (name, path, places)
         buf_printf(&text, "%s%.80s on node %s", text.size_bytes > 0 ? " and " : "", json_text(path),
                    name);
@@ -243,9 +243,9 @@ static void pin_service(const struct up *up, const struct up_service *service, c
     json_auto_t *pin = json_pack("{s:{s:s}}", "nodeSelector", label, value);
     json_auto_t *text = json_sprintf("stays on node %s, because it mounts %s", node, path);
     /* A rollback brings the selector of its revision. */
-    (void)json_object_del(field_at(pod, "nodeSelector"), UP_LABEL_HOSTNAME);
-    (void)json_object_del(field_at(pod, "nodeSelector"), MODEL_LABEL_FIRST_NAME);
-    (void)json_object_update_recursive(pod, pin);
+    json_object_del(field_at(pod, "nodeSelector"), UP_LABEL_HOSTNAME);
+    json_object_del(field_at(pod, "nodeSelector"), MODEL_LABEL_FIRST_NAME);
+    json_object_update_recursive(pod, pin);
     if (service->stage != UP_SKIPPED &&
         strcmp(json_text(json_object_get(earlier, label)), value) != 0)
         project_print(&up->project, service->compose->workload, json_text(text));
@@ -259,11 +259,11 @@ int up_hosts_pin(const struct up *up, const json_t *group, const char *node, str
         return -1;
     /* A path that overlaps one of the group's is on its node too, even if nothing mounts it now. */
     JSON_OBJECT_FOREACH (path, earlier, record)
-        (void)json_object_set_new(nodes, path,
-                                  find_overlap(group, path) != NULL ? json_string(first)
-                                                                    : json_incref(earlier));
+        json_object_set_new(nodes, path,
+                            find_overlap(group, path) != NULL ? json_string(first)
+                                                              : json_incref(earlier));
     JSON_ARRAY_FOREACH (path, field_at(group, "paths"))
-        (void)json_object_set_new(nodes, json_text(path), json_string(first));
+        json_object_set_new(nodes, json_text(path), json_string(first));
     JSON_ARRAY_FOREACH (index, field_at(group, "services"))
         pin_service(up, up_group_service(up, index), group, node);
     if (json_equal(nodes, record) || write_record(&up->project, nodes, error) == 0)

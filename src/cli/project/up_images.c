@@ -64,9 +64,9 @@ static json_t *read_volumes(struct inspection *inspection, const struct up_servi
     paths = json_array();
     JSON_OBJECT_FOREACH (path, unused, field_at(config, "config.Volumes"))
         if (json_array_size(paths) < IMAGE_VOLUMES_MAX)
-            (void)json_array_append_new(paths, json_string(path));
+            json_array_append_new(paths, json_string(path));
     json_list_sort(paths, compare_paths);
-    (void)json_object_set_new(inspection->known, json_text(key), paths);
+    json_object_set_new(inspection->known, json_text(key), paths);
     return paths;
 }
 
@@ -82,7 +82,7 @@ static int recall_volumes(struct inspection *inspection, const struct up_service
     JSON_ARRAY_FOREACH (claim, inspection->claims) {
         const char *mark = project_annotation(claim, COMPOSE_ANNOTATION_IMAGE_VOLUME);
         if (strncmp(mark, service->compose->name, length) == 0 && mark[length] == ':')
-            (void)json_array_append_new(paths, json_string(mark + length + 1));
+            json_array_append_new(paths, json_string(mark + length + 1));
     }
     json_list_sort(paths, compare_paths);
     return 0;
@@ -105,7 +105,7 @@ static int find_volumes(struct inspection *inspection, const struct up_service *
         return -1;
     if (json_array_size(paths) == 0 || !is_guarded(inspection, service))
         return 0;
-    (void)json_array_clear(paths);
+    json_array_clear(paths);
     if (!is_applied && inspection->trusts_namespace)
         return 0;
     *error = failure;
@@ -171,7 +171,7 @@ int up_add_image_volumes(struct up *up, struct error *error)
     for (size_t i = 0; i < up->services_count && result == 0; i++) {
         const struct up_service *service = &up->services[i];
         json_t *paths = json_array();
-        (void)json_object_set_new(volumes, service->compose->name, paths);
+        json_object_set_new(volumes, service->compose->name, paths);
         result = find_volumes(&inspection, service, paths, error);
         JSON_ARRAY_FOREACH (path, paths)
             is_lacking |=

@@ -40,7 +40,7 @@ static json_t *nodes_of_list(const struct placing *placing, const char *list)
         length = strcspn(list, ",");
         const json_t *node = json_object_getn(placing->nodes, list, length);
         if (node != NULL)
-            (void)json_object_set_new(nodes, json_text(node), json_true());
+            json_object_set_new(nodes, json_text(node), json_true());
     }
     return nodes;
 }
@@ -60,16 +60,16 @@ static void add_to_probe(const struct up_service *service, bool has_resources, j
     const json_t *resources = field_at(json_array_get(field_at(own, "containers"), 0), "resources");
     const bool is_job = project_kind(service->compose->workload)->runs_to_completion;
     JSON_ARRAY_FOREACH (item, up_node_requirements(service))
-        (void)json_array_append(requirements, item);
+        json_array_append(requirements, item);
     JSON_OBJECT_FOREACH (key, value, field_at(own, "nodeSelector"))
         if (strcmp(key, UP_LABEL_HOSTNAME) != 0 && strcmp(key, MODEL_LABEL_FIRST_NAME) != 0)
-            (void)json_array_append_new(requirements, json_pack("{s:s, s:s, s:[O]}", "key", key,
-                                                                "operator", "In", "values", value));
+            json_array_append_new(requirements, json_pack("{s:s, s:s, s:[O]}", "key", key,
+                                                          "operator", "In", "values", value));
     if (has_resources && resources != NULL)
-        (void)json_array_append_new(field_at(pod, is_job ? "initContainers" : "containers"),
-                                    json_pack("{s:s, s:s, s:O}", "name",
-                                              project_name(service->compose->workload), "image",
-                                              "probe", "resources", resources));
+        json_array_append_new(field_at(pod, is_job ? "initContainers" : "containers"),
+                              json_pack("{s:s, s:s, s:O}", "name",
+                                        project_name(service->compose->workload), "image", "probe",
+                                        "resources", resources));
 }
 
 /* Returns a new pod spec that fits where all of the group's services do, on `node` unless that is
@@ -82,12 +82,12 @@ static json_t *probe_of(const struct placing *placing, const char *node, bool ha
     JSON_ARRAY_FOREACH (index, field_at(placing->group, "services"))
         add_to_probe(up_group_service(placing->up, index), has_resources, pod, requirements);
     if (node != NULL)
-        (void)json_object_set_new(pod, "nodeSelector", json_pack("{s:s}", UP_LABEL_HOSTNAME, node));
+        json_object_set_new(pod, "nodeSelector", json_pack("{s:s}", UP_LABEL_HOSTNAME, node));
     if (json_array_size(requirements) > 0)
-        (void)json_object_set_new(pod, "affinity",
-                                  json_pack("{s:{s:{s:[{s:O}]}}}", "nodeAffinity",
-                                            "requiredDuringSchedulingIgnoredDuringExecution",
-                                            "nodeSelectorTerms", "matchExpressions", requirements));
+        json_object_set_new(pod, "affinity",
+                            json_pack("{s:{s:{s:[{s:O}]}}}", "nodeAffinity",
+                                      "requiredDuringSchedulingIgnoredDuringExecution",
+                                      "nodeSelectorTerms", "matchExpressions", requirements));
     return pod;
 }
 
@@ -141,7 +141,7 @@ static int choose_among_volumes(const struct placing *placing, struct buf *node,
     JSON_ARRAY_FOREACH (name, field_at(placing->group, "claims")) {
         const char *holder = json_string_value(json_object_get(placing->nodes, json_text(name)));
         if (holder != NULL)
-            (void)json_object_set_new(sizes, holder, json_integer(0));
+            json_object_set_new(sizes, holder, json_integer(0));
     }
     if (json_object_size(sizes) == 1)
         buf_append_text(node, json_object_iter_key(json_object_iter(sizes)));
@@ -259,7 +259,7 @@ static int gather_volumes(const struct placing *placing, const char *node, bool 
         if (resource_get(project->client, &model_kind_persistentvolumeclaim,
                          project->namespace_name, name, &claim, error) < 0)
             return -1;
-        (void)json_object_set_new(placing->nodes, name, json_string(node));
+        json_object_set_new(placing->nodes, name, json_string(node));
         if (strcmp(field_text(claim, "status.shoal.node"), node) == 0)
             continue;
         json_auto_t *text = json_sprintf("moves to %s, where its services must run", node);
@@ -283,7 +283,7 @@ static void select_node(const struct placing *placing, const char *node)
         json_auto_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
                                        MODEL_ANNOTATION_SELECTED_NODE, value);
         if (value[0] != '\0')
-            (void)json_object_update_recursive(claim_manifest(placing, name), patch);
+            json_object_update_recursive(claim_manifest(placing, name), patch);
     }
 }
 
@@ -327,11 +327,11 @@ static void narrow_annotations(const struct placing *placing)
         json_t *annotations = field_at(manifest, "metadata.annotations");
         if (!is_scattered(placing, project_annotation(manifest, MODEL_ANNOTATION_VOLUME_GROUP)))
             continue;
-        (void)json_object_del(annotations, MODEL_ANNOTATION_VOLUME_GROUP);
+        json_object_del(annotations, MODEL_ANNOTATION_VOLUME_GROUP);
         if (!is_scattered(placing, buf_text(&own)) && json_array_size(names) > 1 &&
             json_array_size(names) <= MODEL_VOLUME_GROUP_NAMES_MAX)
-            (void)json_object_set_new(annotations, MODEL_ANNOTATION_VOLUME_GROUP,
-                                      json_string(buf_text(&own)));
+            json_object_set_new(annotations, MODEL_ANNOTATION_VOLUME_GROUP,
+                                json_string(buf_text(&own)));
     }
 }
 
@@ -347,9 +347,9 @@ int up_place(struct up *up, struct error *error)
     JSON_ARRAY_FOREACH (claim, claims) {
         json_t *node = field_at(claim, "status.shoal.node");
         if (json_text(node)[0] != '\0')
-            (void)json_object_set(nodes, project_name(claim), node);
+            json_object_set(nodes, project_name(claim), node);
         else if (!model_claim_awaits_data(claim))
-            (void)json_object_set(shared, project_name(claim), json_true());
+            json_object_set(shared, project_name(claim), json_true());
     }
     json_auto_t *groups = compose_project_groups(up->project.compose, shared);
     JSON_ARRAY_FOREACH (group, groups) {

@@ -61,7 +61,7 @@ static int pull_service(const struct up *up, const struct up_service *service, c
     const struct images_scope scope = {project->cli, project->client,
                                        is_privileged ? NULL : project->namespace_name};
     struct error failure = ERROR_INIT;
-    (void)fprintf(project->cli->io.out, "Pulling %s\n", service->compose->name);
+    fprintf(project->cli->io.out, "Pulling %s\n", service->compose->name);
     int result = images_pull_digest(&scope, image, digest, &failure);
     if (result < 0 && !is_privileged) {
         *error = failure;
@@ -69,7 +69,7 @@ static int pull_service(const struct up *up, const struct up_service *service, c
                             service->compose->name);
     }
     if (result < 0) {
-        (void)error_prefix(&failure, "service %s may keep an older image", service->compose->name);
+        error_prefix(&failure, "service %s may keep an older image", service->compose->name);
         output_warning(project->cli, failure.message);
     }
     return 0;
@@ -90,7 +90,7 @@ static int choose_image(const struct up *up, const struct up_service *service, j
         if (string_has_prefix(live_image, buf_text(&pinned)) &&
             (up_needs_administrator(service->live) ||
              !up_needs_administrator(service->compose->workload)))
-            (void)json_object_set_new(container, "image", json_string(live_image));
+            json_object_set_new(container, "image", json_string(live_image));
         return 0;
     }
     if (*pods == NULL && project_list_pods(&up->project, pods, error) < 0)

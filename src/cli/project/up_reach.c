@@ -163,7 +163,6 @@ void reach_append_ingress_port(const json_t *nodes, bool is_https, struct buf *u
 
 static bool discard_body(void *context, struct bytes data)
 {
-    (void)context, (void)data;
     return false;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
@@ -52,15 +53,15 @@ static json_t *manifest_of(const json_t *live)
                                  json_object(), "spec", json_deep_copy(field_at(live, "spec")));
     json_t *annotations = field_at(manifest, "metadata.annotations");
     json_t *pod = field_at(compose_pod_template(manifest), "metadata");
-    (void)json_object_update(annotations, field_at(live, "metadata.annotations"));
-    (void)json_object_del(annotations, MODEL_ANNOTATION_REVISION);
-    (void)json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
-    (void)json_object_del(annotations, ROLLOUT_ANNOTATION_REVERTED);
-    (void)json_object_del(json_object_get(pod, "annotations"), UP_ANNOTATION_RESTARTED);
+    json_object_update(annotations, field_at(live, "metadata.annotations"));
+    json_object_del(annotations, MODEL_ANNOTATION_REVISION);
+    json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
+    json_object_del(annotations, ROLLOUT_ANNOTATION_REVERTED);
+    json_object_del(json_object_get(pod, "annotations"), UP_ANNOTATION_RESTARTED);
     if (json_object_size(json_object_get(pod, "annotations")) == 0)
-        (void)json_object_del(pod, "annotations");
+        json_object_del(pod, "annotations");
     if (json_object_size(annotations) == 0)
-        (void)json_object_del(json_object_get(manifest, "metadata"), "annotations");
+        json_object_del(json_object_get(manifest, "metadata"), "annotations");
     return manifest;
 }
 
@@ -97,16 +98,16 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
     json_auto_t *manifest = manifest_of(old), *now = live != NULL ? manifest_of(live) : NULL;
     /* The count is the autoscaler's. Applying its 0 would turn the service off. */
     if (field_find(before, "spec.scaleTargetRef.name", project_name(old)) != NULL) {
-        (void)json_object_del(field_at(manifest, "spec"), "replicas");
-        (void)json_object_del(field_at(now, "spec"), "replicas");
+        json_object_del(field_at(manifest, "spec"), "replicas");
+        json_object_del(field_at(now, "spec"), "replicas");
     }
     bool is_changed = is_involved && !json_equal(manifest, now);
     char key[24];
-    (void)snprintf(key, sizeof(key), "%zu", json_object_size(reversal->snapshot));
+    TEXT_FORMAT(key, "%zu", json_object_size(reversal->snapshot));
     if (is_changed)
-        (void)json_array_append(reversal->changed, manifest);
+        json_array_append(reversal->changed, manifest);
     if (is_changed || compose_is_workload(project_kind(old)))
-        (void)json_object_set_new(
+        json_object_set_new(
             reversal->snapshot, key,
             json_pack("{s:s, s:O}", "service", project_name(old), "object", manifest));
 }
@@ -122,7 +123,7 @@ static void plan(struct reversal *reversal, const json_t *before, const json_t *
     JSON_ARRAY_FOREACH (object, reversal->current) {
         if (is_revertible(object) && project_find(before, object) == NULL &&
             is_applied_in_vain(reversal->failed, before, object))
-            (void)json_array_append(reversal->added, object);
+            json_array_append(reversal->added, object);
     }
 }
 
@@ -181,10 +182,9 @@ static bool print_staying(const struct up *up, const json_t *before)
         if (!must_stay(&up->services[i], before))
             continue;
         has_any = true;
-        (void)fprintf(
-            up->project.cli->io.err,
-            "Service %s keeps its new image, which works and may have upgraded its data.\n",
-            up->services[i].compose->name);
+        fprintf(up->project.cli->io.err,
+                "Service %s keeps its new image, which works and may have upgraded its data.\n",
+                up->services[i].compose->name);
     }
     return has_any;
 }
@@ -213,10 +213,10 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
     struct error error = ERROR_INIT;
     const char *renamed = find_renamed_upgrade(up, before, orphans);
     if (renamed != NULL)
-        (void)fprintf(cli->io.err,
-                      "Nothing is reverted, because service %s may have upgraded the data of a "
-                      "removed service.\n",
-                      renamed);
+        fprintf(cli->io.err,
+                "Nothing is reverted, because service %s may have upgraded the data of a "
+                "removed service.\n",
+                renamed);
     if (renamed != NULL || !has_ready_service(before))
         return false;
     struct reversal reversal = {
@@ -225,12 +225,12 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
     if (result == 0)
         plan(&reversal, before, orphans);
     if (json_array_size(reversal.changed) + json_array_size(reversal.added) > 0) {
-        (void)fprintf(cli->io.err, "Reverting the changes. To debug the failed version instead, "
-                                   "run `shoal up --keep-failed`.\n");
+        fprintf(cli->io.err, "Reverting the changes. To debug the failed version instead, "
+                             "run `shoal up --keep-failed`.\n");
         result = carry_out(&reversal, &error);
     }
     if (result < 0) {
-        (void)error_prefix(&error, "the earlier version is not fully restored");
+        error_prefix(&error, "the earlier version is not fully restored");
         output_warning(cli, error.message);
     }
     json_decref(reversal.current);

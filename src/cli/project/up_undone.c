@@ -23,17 +23,17 @@ static bool move_template(json_t *entry, json_t *own, const char *key)
         json_deep_copy(json_object_get(field_at(entry, "fieldsV1.f:spec"), key));
     json_t *metadata = json_object_get(template, "f:metadata");
     /* Removing this one would restart the pods. */
-    (void)json_object_del(field_at(metadata, "f:annotations"), "f:" UP_ANNOTATION_RESTARTED);
-    (void)json_object_del(field_at(metadata, "f:annotations"), ".");
+    json_object_del(field_at(metadata, "f:annotations"), "f:" UP_ANNOTATION_RESTARTED);
+    json_object_del(field_at(metadata, "f:annotations"), ".");
     if (json_object_size(field_at(metadata, "f:annotations")) == 0)
-        (void)json_object_del(metadata, "f:annotations");
+        json_object_del(metadata, "f:annotations");
     if (json_object_size(metadata) == 0)
-        (void)json_object_del(template, "f:metadata");
+        json_object_del(template, "f:metadata");
     bool has_fields = json_object_size(template) > 0;
     if (has_fields) {
-        (void)json_object_update_recursive(json_object_get(field_at(own, "fieldsV1.f:spec"), key),
-                                           template);
-        (void)json_object_del(field_at(entry, "fieldsV1.f:spec"), key);
+        json_object_update_recursive(json_object_get(field_at(own, "fieldsV1.f:spec"), key),
+                                     template);
+        json_object_del(field_at(entry, "fieldsV1.f:spec"), key);
     }
     return has_fields;
 }

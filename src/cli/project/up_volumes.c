@@ -100,10 +100,10 @@ int up_keep_claims(struct up *up, struct error *error)
     JSON_ARRAY_FOREACH (object, objects)
         JSON_ARRAY_FOREACH (volume, field_at(compose_pod_spec(object), "volumes"))
             if (field_text(volume, "hostPath.path")[0] == '/' && up_needs_administrator(object))
-                (void)json_object_set_new(names, field_text(volume, "hostPath.path"), json_true());
+                json_object_set_new(names, field_text(volume, "hostPath.path"), json_true());
     JSON_ARRAY_FOREACH (claim, claims)
         if (project_annotation(claim, COMPOSE_ANNOTATION_BIND)[0] != '\0')
-            (void)json_object_set_new(names, project_name(claim), json_true());
+            json_object_set_new(names, project_name(claim), json_true());
     return compose_project_keep_claims(up->project.compose, names) == 0
                ? 0
                : error_set(error, ERROR_INVALID,
@@ -125,8 +125,8 @@ static int upload_for_services(struct up *up, const struct upload_request *reque
                 continue;
             if (reference.size_bytes == 0 && images_upload(&scope, request, &reference, error) < 0)
                 return -1;
-            (void)json_object_set_new(field_at(volume, "image"), "reference",
-                                      json_string(buf_text(&reference)));
+            json_object_set_new(field_at(volume, "image"), "reference",
+                                json_string(buf_text(&reference)));
         }
     }
     return 0;
@@ -170,9 +170,9 @@ void up_keep_size(const struct up *up, const json_t *live, json_t *manifest)
                field_text(manifest, "spec.resources.requests.storage"));
     if (json_object_get(up->warnings, project_name(manifest)) == NULL)
         project_print(&up->project, manifest, buf_text(&text));
-    (void)json_object_set_new(up->warnings, project_name(manifest), json_true());
-    (void)json_object_set_new(field_at(manifest, "spec.resources.requests"), "storage",
-                              json_string(size));
+    json_object_set_new(up->warnings, project_name(manifest), json_true());
+    json_object_set_new(field_at(manifest, "spec.resources.requests"), "storage",
+                        json_string(size));
 }
 
 static void warn_service(const struct up *up, const struct up_service *service, const json_t *pods,

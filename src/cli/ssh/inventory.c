@@ -35,7 +35,7 @@ int inventory_load(struct inventory *inventory, struct cli *cli,
         return -1;
     const char *name = choose_context(config, arguments, &inventory->context);
     inventory->exists = field_find(field_at(config, "contexts"), "name", name) != NULL;
-    (void)json_object_update(inventory->hosts, kubeconfig_ssh_hosts(config, name));
+    json_object_update(inventory->hosts, kubeconfig_ssh_hosts(config, name));
     return kubeconfig_name_is_valid(name)
                ? 0
                : error_set(error, ERROR_INVALID,
@@ -60,9 +60,9 @@ void inventory_note(struct inventory *inventory, const struct ssh *ssh, const js
     json_object_foreach_safe(inventory->hosts, next, id, destination)
     {
         if (strcmp(json_text(destination), ssh->destination) == 0)
-            (void)json_object_del(inventory->hosts, id);
+            json_object_del(inventory->hosts, id);
     }
-    (void)json_object_set_new(inventory->hosts, own_id, json_string(ssh->destination));
+    json_object_set_new(inventory->hosts, own_id, json_string(ssh->destination));
 }
 
 json_t *inventory_connect(const struct inventory *inventory, struct ssh *ssh, struct cli *cli,
@@ -79,10 +79,10 @@ json_t *inventory_connect(const struct inventory *inventory, struct ssh *ssh, st
         json_decref(view);
         ssh_close(ssh);
     }
-    (void)error_set(error, ERROR_UNAVAILABLE, "no node of the context \"%s\" %s",
-                    buf_text(&inventory->context),
-                    json_object_size(inventory->hosts) > 0 ? "responds over ssh"
-                                                           : "has a known ssh destination");
+    error_set(error, ERROR_UNAVAILABLE, "no node of the context \"%s\" %s",
+              buf_text(&inventory->context),
+              json_object_size(inventory->hosts) > 0 ? "responds over ssh"
+                                                     : "has a known ssh destination");
     return NULL;
 }
 
@@ -121,15 +121,15 @@ static void choose_server(struct ssh *ssh, json_t *config)
         ssh_host_name(ssh, &host, &ignored) == 0) {
         bool is_ipv6 = strchr(buf_text(&host), ':') != NULL;
         json_t *other = json_copy(advertised);
-        (void)json_object_set_new(other, "server",
-                                  json_sprintf("https://%s%s%s%s", is_ipv6 ? "[" : "",
-                                               buf_text(&host), is_ipv6 ? "]" : "", port));
-        (void)json_object_set_new(other, "tls-server-name", json_string(KUBECONFIG_COMMON_NAME));
-        (void)json_object_set_new(entry, "cluster", other);
+        json_object_set_new(other, "server",
+                            json_sprintf("https://%s%s%s%s", is_ipv6 ? "[" : "", buf_text(&host),
+                                         is_ipv6 ? "]" : "", port));
+        json_object_set_new(other, "tls-server-name", json_string(KUBECONFIG_COMMON_NAME));
+        json_object_set_new(entry, "cluster", other);
         works = is_reachable(ssh->cli, config);
     }
     if (!works) {
-        (void)json_object_set(entry, "cluster", advertised);
+        json_object_set(entry, "cluster", advertised);
         buf_clear(&host);
         buf_printf(&host,
                    "the Kubernetes API at %s is not reachable from here; open that port, "
@@ -160,10 +160,10 @@ int inventory_save(const struct inventory *inventory, struct ssh *ssh, bool repl
     }
     if (result < 0 && error->code == ERROR_EXISTS) {
         *error = ERROR_INIT;
-        (void)error_set(error, ERROR_EXISTS,
-                        "the context \"%s\" belongs to another cluster; choose another name with "
-                        "--context",
-                        buf_text(&inventory->context));
+        error_set(error, ERROR_EXISTS,
+                  "the context \"%s\" belongs to another cluster; choose another name with "
+                  "--context",
+                  buf_text(&inventory->context));
     }
     return result < 0 ? error_prefix(error, "cannot update %s", buf_text(&inventory->path)) : 0;
 }

@@ -73,7 +73,7 @@ static int find_cluster(struct addition *addition, struct error *error)
     if (cli_value(arguments, "via") != NULL)
         return use_seed(addition, cli_value(arguments, "via"), error);
     if (addition->replaces)
-        (void)json_object_clear(inventory->hosts);
+        json_object_clear(inventory->hosts);
     if (addition->replaces || is_only_host(inventory, cli_operand(arguments, 0)))
         return 0;
     if (cli_value(arguments, "context") == NULL && json_object_size(inventory->hosts) == 0 &&
@@ -149,7 +149,7 @@ static int copy_token(struct addition *addition, struct error *error)
                          " | grep -o -e '--data-dir[ =][^ ]*' | tail -n 1)",
                          (struct bytes){.data = NULL}, &token, error);
     if (result < 0)
-        (void)error_prefix(error, "cannot get a join token from %s", addition->seed.name);
+        error_prefix(error, "cannot get a join token from %s", addition->seed.name);
     else
         result = ssh_run(&addition->host,
                          "set -e; f=" ADD_TOKEN_FILE "; mkdir -p ${f%/*}; rm -f $f; umask 077; "
@@ -193,8 +193,7 @@ static int install_host(struct addition *addition, struct error *error)
         format_install(addition, &script);
         result = ssh_show(&addition->host, buf_text(&script), error);
         if (result < 0)
-            (void)error_prefix(error,
-                               "fix the problem above and repeat the command; shoal install");
+            error_prefix(error, "fix the problem above and repeat the command; shoal install");
     }
     remote_remove_upload(&addition->host);
     return result;
@@ -215,8 +214,7 @@ static bool has_joined(struct addition *addition, const json_t *view)
 /* `ret_view` receives a new reference or NULL, even after a failure. */
 static int await_join(struct addition *addition, json_t **ret_view, struct error *error)
 {
-    for (uint64_t until_ms = monotonic_ms() + ADD_TIMEOUT_MS; monotonic_ms() < until_ms;
-         (void)sleep(1)) {
+    for (uint64_t until_ms = monotonic_ms() + ADD_TIMEOUT_MS; monotonic_ms() < until_ms; sleep(1)) {
         json_decref(*ret_view);
         *ret_view = remote_view(&addition->host);
         if (*ret_view != NULL && addition->seed_view != NULL &&

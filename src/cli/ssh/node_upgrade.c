@@ -115,7 +115,7 @@ static int check_identity(struct upgrade *upgrade, struct ssh *host, json_t *vie
         return error_set(error, ERROR_CONFLICT, "the host belongs to another cluster");
     if (json_object_get(upgrade->names, id) != NULL)
         return error_set(error, ERROR_INVALID, "node %s is named twice", field_text(view, "node"));
-    (void)json_object_set(upgrade->names, id, field_at(view, "node"));
+    json_object_set(upgrade->names, id, field_at(view, "node"));
     inventory_note(&upgrade->inventory, host, view);
     return 0;
 }
@@ -267,7 +267,7 @@ static int upgrade_cluster(struct upgrade *upgrade, struct error *error)
                                                    json_object_size(recorded) + 1);
     int result = prepare_hosts(upgrade, recorded, error);
     if (result < 0)
-        (void)error_prefix(error, "no node was changed");
+        error_prefix(error, "no node was changed");
     for (size_t i = 0; result == 0 && i < upgrade->hosts_count; i++)
         if (upgrade_host(upgrade, &upgrade->hosts[i], error) < 0)
             result = error_prefix(error, "stopped after %zu of %zu nodes, at %s", i,

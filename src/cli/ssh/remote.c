@@ -180,7 +180,7 @@ int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
     int result = read_binary(ssh, &binary, error);
     if (result == 0) {
         ssh_report(ssh, "copying the binary");
-        (void)crypto_hash_sha256(digest, binary.data, binary.size_bytes);
+        crypto_hash_sha256(digest, binary.data, binary.size_bytes);
         hex_encode(digest, sizeof(digest), hex);
         buf_printf(&script,
                    "set -e; f=" REMOTE_UPLOAD "; mkdir -p ${f%%/*}; rm -f $f; cat >$f; "

@@ -10,6 +10,7 @@
 
 #include "arguments.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
 #include "output/output.h"
@@ -87,7 +88,7 @@ static int spawn(const struct ssh *ssh, const char *const *words, struct bytes i
         (void)posix_spawn_file_actions_adddup2(&actions, input_fd, STDIN_FILENO);
         (void)posix_spawn_file_actions_adddup2(&actions, output[1], STDOUT_FILENO);
         code = posix_spawnp(&child, words[0], &actions, NULL, arguments.writable, environ);
-        (void)posix_spawn_file_actions_destroy(&actions);
+        posix_spawn_file_actions_destroy(&actions);
     }
     fd_close(input_fd);
     fd_close(output[1]);
@@ -110,7 +111,7 @@ static int spawn_ssh(const struct ssh *ssh, const char *mode, const char *comman
     char control_path[64];
     const char *words[SSH_WORDS_MAX] = {"ssh"};
     size_t count = 1;
-    (void)snprintf(control_path, sizeof(control_path), "-oControlPath=%s/s", ssh->control_dir);
+    TEXT_FORMAT(control_path, "-oControlPath=%s/s", ssh->control_dir);
     const char *const rest[] = {control_path,
                                 "-oControlMaster=auto",
                                 "-oControlPersist=5m",
@@ -167,7 +168,7 @@ int ssh_show(struct ssh *ssh, const char *script, struct error *error)
          text != NULL; text = strtok_r(NULL, "\n", &rest)) {
         buf_clear(&line);
         output_plain(&line, text);
-        (void)fprintf(ssh->cli->io.out, "    %s\n", buf_text(&line));
+        fprintf(ssh->cli->io.out, "    %s\n", buf_text(&line));
     }
     return result;
 }
@@ -201,7 +202,7 @@ void ssh_report(const struct ssh *ssh, const char *format, ...)
     buf_vprintf(&text, format, list);
     va_end(list);
     output_plain(&plain, buf_text(&text));
-    (void)fprintf(ssh->cli->io.out, "%s: %s\n", ssh->name, buf_text(&plain));
+    fprintf(ssh->cli->io.out, "%s: %s\n", ssh->name, buf_text(&plain));
 }
 
 /* ---- Sessions */
@@ -209,7 +210,7 @@ void ssh_report(const struct ssh *ssh, const char *format, ...)
 static int ask_password(struct ssh *ssh, struct error *error)
 {
     char prompt[SSH_NAME_CHARS_MAX + 32];
-    (void)snprintf(prompt, sizeof(prompt), "[sudo] password for %s: ", ssh->name);
+    TEXT_FORMAT(prompt, "[sudo] password for %s: ", ssh->name);
     char *password = getpass(prompt);
     if (password != NULL && password[0] != '\0') {
         buf_printf(&ssh->password, "%s\n", password);
@@ -265,7 +266,7 @@ void ssh_close(struct ssh *ssh)
     struct error ignored = ERROR_INIT;
     buf_auto_t out = BUF_INIT;
     char path[sizeof(ssh->control_dir) + 2];
-    (void)snprintf(path, sizeof(path), "%s/s", ssh->control_dir);
+    TEXT_FORMAT(path, "%s/s", ssh->control_dir);
     if (ssh->password.size_bytes > 0)
         sodium_memzero(ssh->password.data, ssh->password.size_bytes);
     buf_fini(&ssh->password);

@@ -134,10 +134,9 @@ static void show_nodes(struct cli *cli, const json_t *members, bool wide)
     table_print(&table, cli, true);
     for (size_t i = 0; i < count; i++)
         if (field_true(order[i], "nameShared"))
-            (void)fprintf(cli->io.out,
-                          "%sName conflict: %s has the same name as another live node%s\n",
-                          output_tone(cli, TONE_WARN), field_text(order[i], "id"),
-                          output_tone(cli, TONE_NONE));
+            fprintf(cli->io.out, "%sName conflict: %s has the same name as another live node%s\n",
+                    output_tone(cli, TONE_WARN), field_text(order[i], "id"),
+                    output_tone(cli, TONE_NONE));
 }
 
 /* ---- Counters */
@@ -153,8 +152,8 @@ static void show_counters(struct cli *cli, const char *heading, json_t *counters
         table_cell(&table, TONE_NONE, "%s", name);
         table_cell(&table, TONE_NONE, "%lld", (long long)json_integer_value(value));
     }
-    (void)fprintf(cli->io.out, "\n%s%s%s%s\n", output_tone(cli, TONE_BOLD), heading,
-                  output_tone(cli, TONE_NONE), table_is_empty(&table) ? ": none" : "");
+    fprintf(cli->io.out, "\n%s%s%s%s\n", output_tone(cli, TONE_BOLD), heading,
+            output_tone(cli, TONE_NONE), table_is_empty(&table) ? ": none" : "");
     table_print(&table, cli, false);
 }
 
@@ -167,7 +166,7 @@ static void show_keys(struct cli *cli, const json_t *keys)
                    field_true(key, "primary") ? " (seals)" : "");
     }
     if (text.size_bytes > 0)
-        (void)fprintf(cli->io.out, "Keys: %s\n", buf_text(&text));
+        fprintf(cli->io.out, "Keys: %s\n", buf_text(&text));
 }
 
 /* Prints the clock offset, once at least one peer has reported its time. */
@@ -177,14 +176,14 @@ static void show_clock(struct cli *cli, const json_t *clock)
     long long peers = (long long)field_number(clock, "peers", 0);
     const json_t *writer = field_at(clock, "lastWriterAhead");
     if (peers > 0)
-        (void)fprintf(
-            cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
-            ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of", peers,
-            field_true(clock, "writesRejected") ? "; writes are rejected here: see `shoal status`"
-                                                : "");
+        fprintf(cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
+                ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of", peers,
+                field_true(clock, "writesRejected")
+                    ? "; writes are rejected here: see `shoal status`"
+                    : "");
     if (writer != NULL)
-        (void)fprintf(cli->io.out, "Last version from a clock ahead of this one: by %s, %lld ms\n",
-                      field_text(writer, "node"), (long long)field_number(writer, "aheadMs", 0));
+        fprintf(cli->io.out, "Last version from a clock ahead of this one: by %s, %lld ms\n",
+                field_text(writer, "node"), (long long)field_number(writer, "aheadMs", 0));
 }
 
 static void show(struct cli *cli, const json_t *gossip, bool wide)
@@ -197,14 +196,14 @@ static void show(struct cli *cli, const json_t *gossip, bool wide)
     output_plain(&text, field_text(gossip, "clusterId"));
     buf_append_text(&text, "; state digest ");
     output_plain(&text, field_text(gossip, "digest"));
-    (void)fprintf(out, "%s\n", buf_text(&text));
+    fprintf(out, "%s\n", buf_text(&text));
     show_keys(cli, field_at(gossip, "keys"));
     show_clock(cli, field_at(gossip, "clock"));
-    (void)fprintf(out, "Local health: %lld (0 is healthy)%s\n\n",
-                  (long long)field_number(gossip, "localHealth", 0),
-                  field_true(gossip, "failoverPaused")
-                      ? "; failover is paused: many nodes disappeared at once"
-                      : "");
+    fprintf(out, "Local health: %lld (0 is healthy)%s\n\n",
+            (long long)field_number(gossip, "localHealth", 0),
+            field_true(gossip, "failoverPaused")
+                ? "; failover is paused: many nodes disappeared at once"
+                : "");
     show_nodes(cli, field_at(gossip, "members"), wide);
     show_counters(cli, "Protocol", field_at(gossip, "protocol"), true);
     show_counters(cli, "Network", field_at(gossip, "net"), false);
@@ -230,11 +229,11 @@ static void show_again(struct cli *cli, bool first, const char *output)
 {
     bool document = strcmp(output, "json") == 0 || strcmp(output, "yaml") == 0;
     if (cli->io.out_terminal && !document)
-        (void)fputs("\033[H\033[2J", cli->io.out);
+        fputs("\033[H\033[2J", cli->io.out);
     else if (!first && !document)
-        (void)fputc('\n', cli->io.out);
+        fputc('\n', cli->io.out);
     else if (!first && output[0] == 'y')
-        (void)fputs("---\n", cli->io.out);
+        fputs("---\n", cli->io.out);
 }
 
 static int run_gossip_status(struct cli *cli, const struct cli_arguments *arguments)

@@ -32,7 +32,7 @@ static void put_time(struct buf *text, int64_t wall_ms)
 {
     time_t seconds = (time_t)(wall_ms / 1000);
     struct tm utc;
-    (void)gmtime_r(&seconds, &utc);
+    gmtime_r(&seconds, &utc);
     buf_printf(text, "%02d:%02d:%02d.%03d  ", utc.tm_hour, utc.tm_min, utc.tm_sec,
                (int)(wall_ms % 1000));
 }
@@ -43,8 +43,8 @@ static void show_event(const struct follow *follow, const json_t *event)
     const char *direction = field_text(event, "direction");
     buf_auto_t text = BUF_INIT, plain = BUF_INIT;
     if (strcmp(field_text(event, "event"), "lost") == 0) {
-        (void)fprintf(follow->cli->io.out, "(%lld events were dropped)\n",
-                      (long long)field_number(event, "count", 0));
+        fprintf(follow->cli->io.out, "(%lld events were dropped)\n",
+                (long long)field_number(event, "count", 0));
         return;
     }
     put_time(&text, field_number(event, "wallMs", 0));
@@ -54,7 +54,7 @@ static void show_event(const struct follow *follow, const json_t *event)
                                                : "  ",
                field_text(event, "event"), field_text(event, "detail"));
     output_plain(&plain, buf_text(&text));
-    (void)fprintf(follow->cli->io.out, "%s\n", buf_text(&plain));
+    fprintf(follow->cli->io.out, "%s\n", buf_text(&plain));
 }
 
 static void show_line(const struct follow *follow, const char *line, size_t size_bytes)
@@ -63,7 +63,7 @@ static void show_line(const struct follow *follow, const char *line, size_t size
     if (event == NULL)
         return;
     if (follow->raw)
-        (void)fprintf(follow->cli->io.out, "%.*s\n", (int)size_bytes, line);
+        fprintf(follow->cli->io.out, "%.*s\n", (int)size_bytes, line);
     else
         show_event(follow, event);
 }

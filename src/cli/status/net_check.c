@@ -82,19 +82,18 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
     check_nodes(client, nodes, &summary);
     if (summary.failed_count > 0)
         table_print(&summary.table, cli, true);
-    (void)fprintf(cli->io.out, "%zu of %zu connections work, from %zu nodes\n",
-                  summary.probes_count - summary.failed_count, summary.probes_count,
-                  summary.nodes_count);
+    fprintf(cli->io.out, "%zu of %zu connections work, from %zu nodes\n",
+            summary.probes_count - summary.failed_count, summary.probes_count, summary.nodes_count);
     if (summary.plain_count > 0)
-        (void)fprintf(cli->io.out,
-                      "%zu pod network paths use unencrypted VXLAN because a kernel lacks "
-                      "WireGuard: anyone between the nodes can read and forge their traffic\n",
-                      summary.plain_count);
+        fprintf(cli->io.out,
+                "%zu pod network paths use unencrypted VXLAN because a kernel lacks "
+                "WireGuard: anyone between the nodes can read and forge their traffic\n",
+                summary.plain_count);
     if (summary.fixes.size_bytes > 0)
-        (void)fprintf(cli->io.out,
-                      "\nA host firewall may be the cause. Also add rules to its saved "
-                      "configuration, or a reboot removes them.\n%s",
-                      buf_text(&summary.fixes));
+        fprintf(cli->io.out,
+                "\nA host firewall may be the cause. Also add rules to its saved "
+                "configuration, or a reboot removes them.\n%s",
+                buf_text(&summary.fixes));
     buf_fini(&summary.fixes);
     table_fini(&summary.table);
     return summary.failed_count > 0 ? CLI_FAILURE : CLI_OK;

@@ -40,7 +40,7 @@ void problems_add(struct problems *problems, const json_t *detail)
          i++) {
         buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "",
                    field_text(json_array_get(objects, i), "label"));
-        (void)json_array_append(problem->objects, json_array_get(objects, i));
+        json_array_append(problem->objects, json_array_get(objects, i));
     }
 }
 
@@ -61,7 +61,7 @@ void problems_print(const struct problems *problems, const struct cli *cli)
     }
     if (problems->more_count > 0)
         buf_printf(&text, "  and %zu more\n", problems->more_count);
-    (void)fputs(buf_text(&text), cli->io.out);
+    fputs(buf_text(&text), cli->io.out);
 }
 
 json_t *problems_json(const struct problems *problems)
@@ -69,7 +69,7 @@ json_t *problems_json(const struct problems *problems)
     json_t *list = json_array();
     for (size_t i = 0; i < problems->count; i++) {
         const struct problem *problem = &problems->items[i];
-        (void)json_array_append_new(
+        json_array_append_new(
             list,
             json_pack("{s:s, s:O, s:I, s:s, s:s}", "subjects", buf_text(&problem->subjects),
                       "objects", problem->objects, "count", (json_int_t)problem->subjects_count,

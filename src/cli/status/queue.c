@@ -37,10 +37,10 @@ void queue_show(struct cli *cli, const json_t *queue)
     table_auto_t table = TABLE_INIT;
     if (count == 0)
         return;
-    (void)fprintf(cli->io.out, "\nQueue: %lld waiting", count);
+    fprintf(cli->io.out, "\nQueue: %lld waiting", count);
     if ((size_t)count > json_array_size(items))
-        (void)fprintf(cli->io.out, ", first %zu shown", json_array_size(items));
-    (void)fputc('\n', cli->io.out);
+        fprintf(cli->io.out, ", first %zu shown", json_array_size(items));
+    fputc('\n', cli->io.out);
     TABLE_COLUMNS(&table, "POSITION", "NAMESPACE", "KIND", "NAME", "PODS", "PRIORITY", "REASON");
     JSON_ARRAY_FOREACH (item, items) {
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(item, "position", 0));
@@ -60,9 +60,9 @@ void queue_show_position(struct cli *cli, const json_t *queue)
 {
     const json_t *first = json_array_get(field_at(queue, "items"), 0);
     if (first != NULL)
-        (void)fprintf(cli->io.out, "\nQueue: position %lld of %lld\n",
-                      (long long)field_number(first, "position", 0),
-                      (long long)field_number(queue, "total", 0));
+        fprintf(cli->io.out, "\nQueue: position %lld of %lld\n",
+                (long long)field_number(first, "position", 0),
+                (long long)field_number(queue, "total", 0));
     JSON_ARRAY_FOREACH (reservation, field_at(queue, "reservations"))
         print_reservation(cli, reservation);
 }

@@ -94,7 +94,7 @@ static void show_nodes(struct status *status)
                                           field_text(node, "status.shoal.id"));
         char duration[TIMESTAMP_TEXT_BYTES_MAX];
         int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
-        (void)duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
+        duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
         table_cell(&table, TONE_BOLD, "%s", name);
         table_cell(&table, tone_of(state), "%s", state);
         table_cell(&table, TONE_NONE, "%s", duration);
@@ -189,10 +189,10 @@ static void show_workloads(struct status *status)
             add_pod(status, pod, &table);
     }
     if (table_is_empty(&table))
-        (void)fputs(status->is_partial                  ? "No workloads that you may see.\n"
-                    : json_array_size(status->pods) > 0 ? "No long-running workloads.\n"
-                                                        : "No workloads: shoal apply -f FILE\n",
-                    status->cli->io.out);
+        fputs(status->is_partial                  ? "No workloads that you may see.\n"
+              : json_array_size(status->pods) > 0 ? "No long-running workloads.\n"
+                                                  : "No workloads: shoal apply -f FILE\n",
+              status->cli->io.out);
     else
         table_print(&table, status->cli, true);
 }
@@ -209,12 +209,12 @@ static void show_headline(struct status *status)
         alive += strcmp(field_text(json_array_get(status->nodes, i), "status.shoal.state"),
                         "alive") == 0;
     output_plain(&cluster, field_text(status->gossip, "clusterId"));
-    (void)fprintf(out, "%sCluster %.8s%s: %zu node%s, %zu alive, as seen by ",
-                  output_tone(status->cli, TONE_BOLD), buf_text(&cluster),
-                  output_tone(status->cli, TONE_NONE), count, count == 1 ? "" : "s", alive);
+    fprintf(out, "%sCluster %.8s%s: %zu node%s, %zu alive, as seen by ",
+            output_tone(status->cli, TONE_BOLD), buf_text(&cluster),
+            output_tone(status->cli, TONE_NONE), count, count == 1 ? "" : "s", alive);
     buf_clear(&cluster);
     output_plain(&cluster, field_text(status->gossip, "node"));
-    (void)fprintf(out, "%s\n\n", buf_text(&cluster));
+    fprintf(out, "%s\n\n", buf_text(&cluster));
 }
 
 static void show_namespace(const struct status *status)
@@ -223,7 +223,7 @@ static void show_namespace(const struct status *status)
     buf_printf(&line, "Namespace %s", status->namespace_name);
     buf_printf(&line, ", as seen by %s", field_text(status->report, "node"));
     cli_print(status->cli, buf_text(&line));
-    (void)fputc('\n', status->cli->io.out);
+    fputc('\n', status->cli->io.out);
 }
 
 static bool is_healthy(const struct status *status)
@@ -234,8 +234,8 @@ static bool is_healthy(const struct status *status)
 static void show_section(const struct status *status, enum tone tone, const char *title,
                          const struct problems *problems)
 {
-    (void)fprintf(status->cli->io.out, "\n%s%s%s\n", output_tone(status->cli, tone), title,
-                  output_tone(status->cli, TONE_NONE));
+    fprintf(status->cli->io.out, "\n%s%s%s\n", output_tone(status->cli, tone), title,
+            output_tone(status->cli, TONE_NONE));
     problems_print(problems, status->cli);
 }
 
@@ -244,7 +244,7 @@ static void show_voter_notice(struct cli *cli, const json_t *gossip)
     buf_auto_t notice = BUF_INIT;
     output_plain(&notice, field_text(gossip, "roster.notice"));
     if (notice.size_bytes > 0)
-        (void)fprintf(cli->io.out, "\nNote: %s\n", buf_text(&notice));
+        fprintf(cli->io.out, "\nNote: %s\n", buf_text(&notice));
 }
 
 /* A new node learns of the voters within a second. */
@@ -280,16 +280,16 @@ static void show_cluster(struct status *status)
     if (status->nodes != NULL) {
         show_nodes(status);
         show_voter_notice(status->cli, status->gossip);
-        (void)fputc('\n', status->cli->io.out);
+        fputc('\n', status->cli->io.out);
     }
     show_workloads(status);
     status_show_devices(status);
     queue_show(status->cli, status->queue);
     status_show_replicas(status);
     if (objects != NULL) /* A tenant may not read it. */
-        (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
-                      (long long)field_number(objects, "used", 0),
-                      (long long)field_number(objects, "max", 0));
+        fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
+                (long long)field_number(objects, "used", 0),
+                (long long)field_number(objects, "max", 0));
     status_show_backups(status);
 }
 
@@ -316,15 +316,15 @@ static int show_json(const struct status *status, bool problems_only)
                   problems_json(&status->problems), "warnings", problems_json(&status->warnings),
                   "notes", problems_json(&status->notes));
     if (!problems_only) {
-        (void)json_object_update_new(json, json_pack("{s:O*, s:O*, s:O*, s:O*, s:O*}", "gossip",
-                                                     status->gossip, "nodes", status->nodes, "pods",
-                                                     status->pods, "quarantines",
-                                                     status->quarantines, "queue", status->queue));
-        (void)json_object_update(json, status->lists);
+        json_object_update_new(json, json_pack("{s:O*, s:O*, s:O*, s:O*, s:O*}", "gossip",
+                                               status->gossip, "nodes", status->nodes, "pods",
+                                               status->pods, "quarantines", status->quarantines,
+                                               "queue", status->queue));
+        json_object_update(json, status->lists);
     }
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
-        (void)fprintf(status->cli->io.out, "%s\n", text);
+        fprintf(status->cli->io.out, "%s\n", text);
     free(text);
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }

@@ -24,6 +24,6 @@ void status_show_backups(const struct status *status)
         volume_put_age(&table, field_text(claim, "status.shoal.lastBackupTime"),
                        status->now_wall_ms);
     }
-    (void)fputc('\n', status->cli->io.out);
+    fputc('\n', status->cli->io.out);
     table_print(&table, status->cli, true);
 }

@@ -45,7 +45,7 @@ void status_show_devices(const struct status *status)
             add_devices(pod, container, &table);
     }
     if (!table_is_empty(&table)) {
-        (void)fputc('\n', status->cli->io.out);
+        fputc('\n', status->cli->io.out);
         table_print(&table, status->cli, true);
     }
 }

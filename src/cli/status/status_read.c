@@ -132,7 +132,7 @@ int status_read(struct status *status, struct client *client, const struct cli_a
         json_t *list = NULL;
         if (read_objects(status, client, status_kinds[i], fallback, "", &list, error) < 0)
             return -1;
-        (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
+        json_object_set_new(status->lists, status_kinds[i]->plural, list);
     }
     if (read_objects(status, client, &model_kind_pod, fallback,
                      needs_all ? "" : "omitPending=true&", &status->pods, error) < 0 ||

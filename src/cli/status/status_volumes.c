@@ -22,7 +22,7 @@ void status_show_replicas(const struct status *status)
         table_cell(&table, TONE_NONE, "%s", buf_text(&replicas));
     }
     if (!table_is_empty(&table)) {
-        (void)fputc('\n', status->cli->io.out);
+        fputc('\n', status->cli->io.out);
         table_print(&table, status->cli, true);
     }
 }

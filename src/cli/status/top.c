@@ -312,7 +312,7 @@ static int run(struct top *top)
     if (top->name != NULL)
         add_item(top, top->metrics);
     if (top->rows_count == 0) {
-        (void)fprintf(top->cli->io.err, "No resources found.\n");
+        fprintf(top->cli->io.err, "No resources found.\n");
         return CLI_OK;
     }
     sort_rows(top);

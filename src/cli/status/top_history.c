@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 
@@ -112,12 +113,12 @@ int top_history_print(struct cli *cli, const json_t *points, bool headers)
     char duration[TIMESTAMP_TEXT_BYTES_MAX], last[TIMESTAMP_TEXT_BYTES_MAX + 8];
     table_auto_t table = TABLE_INIT;
     if (count == 0) {
-        (void)fprintf(cli->io.err, "No metrics yet. They are sampled every 15 seconds.\n");
+        fprintf(cli->io.err, "No metrics yet. They are sampled every 15 seconds.\n");
         return CLI_OK;
     }
     uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) -
                         value_at(json_array_get(points, 0), COLUMN_TIME);
-    (void)snprintf(last, sizeof(last), "LAST %s", duration_format(length_s * 1000, duration));
+    TEXT_FORMAT(last, "LAST %s", duration_format(length_s * 1000, duration));
     const char *const titles[] = {"RESOURCE", "MIN", "MEAN", "MAX", last};
     table.headers_plain = true;
     for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)

@@ -38,18 +38,18 @@ static void show_nodes(struct cli *cli, const json_t *slot)
         table_cell(&table, field_true(node, "fits") ? TONE_GOOD : TONE_WARN, "%s",
                    field_text(node, "verdict"));
     }
-    (void)fprintf(cli->io.out,
-                  "\n"
-                  "Slot %lld, nodes in order of preference:\n",
-                  (long long)field_number(slot, "slot", 0));
+    fprintf(cli->io.out,
+            "\n"
+            "Slot %lld, nodes in order of preference:\n",
+            (long long)field_number(slot, "slot", 0));
     table_print(&table, cli, true);
-    (void)fprintf(cli->io.out, "Next: %s\n", field_text(slot, "next"));
+    fprintf(cli->io.out, "Next: %s\n", field_text(slot, "next"));
 }
 
 static void show(struct cli *cli, const json_t *slots, const json_t *queue)
 {
     if (json_array_size(slots) == 0) {
-        (void)fprintf(cli->io.out, "No pods exist, and none are desired.\n");
+        fprintf(cli->io.out, "No pods exist, and none are desired.\n");
         return;
     }
     show_slots(cli, slots);

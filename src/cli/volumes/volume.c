@@ -82,24 +82,24 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
     json_t *users = json_array();
     JSON_ARRAY_FOREACH (pod, volumes->pods) {
         if (volume_is_used(claim, pod))
-            (void)json_array_append_new(users, json_string(field_text(pod, "metadata.name")));
+            json_array_append_new(users, json_string(field_text(pod, "metadata.name")));
     }
     json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "namespace",
                              field_text(claim, "metadata.namespace"), "claim",
                              field_text(claim, "metadata.name"), "node", node, "volume",
                              field_text(claim, "spec.volumeName"), "size",
                              field_text(claim, "spec.resources.requests.storage"), "usedBy", users);
-    (void)json_object_set(item, "lastBackupTime", field_at(claim, "status.shoal.lastBackupTime"));
+    json_object_set(item, "lastBackupTime", field_at(claim, "status.shoal.lastBackupTime"));
     const char *source = field_text(claim, "spec.dataSource.name");
     if (source[0] == '\0')
         source = field_text(claim, "spec.dataSourceRef.name");
     if (source[0] != '\0')
-        (void)json_object_set_new(item, "copyOf", json_string(source));
+        json_object_set_new(item, "copyOf", json_string(source));
     if (volume_replicas(claim) != NULL)
-        (void)json_object_set(item, "replication", field_at(claim, "status.shoal.replication"));
+        json_object_set(item, "replication", field_at(claim, "status.shoal.replication"));
     if (volume != NULL) {
-        (void)json_object_set(item, "usedBytes", json_object_get(volume, "bytes"));
-        (void)json_object_set(item, "incomplete", json_object_get(volume, "incomplete"));
+        json_object_set(item, "usedBytes", json_object_get(volume, "bytes"));
+        json_object_set(item, "incomplete", json_object_get(volume, "incomplete"));
     }
     return item;
 }
@@ -118,7 +118,7 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
                 (namespace_name != NULL && known &&
                  strcmp(key.namespace_name, namespace_name) != 0))
                 continue;
-            (void)json_array_append_new(
+            json_array_append_new(
                 list,
                 json_pack(
                     "{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
@@ -152,7 +152,7 @@ static json_t *describe(const struct volumes *volumes, const char *namespace_nam
 {
     json_t *claims = json_array();
     JSON_ARRAY_FOREACH (claim, volumes->claims)
-        (void)json_array_append_new(claims, describe_claim(volumes, claim));
+        json_array_append_new(claims, describe_claim(volumes, claim));
     return json_pack("{s:o, s:o, s:o}", "claims", claims, "orphans",
                      volume_orphans(volumes->nodes, namespace_name), "trash",
                      collect(volumes->nodes, "discarded", namespace_name, NULL));
@@ -292,13 +292,13 @@ static void print_all(struct cli *cli, const json_t *json, bool namespaces, bool
     if (json_array_size(claims) > 0)
         print_claims(cli, claims, namespaces, headers);
     else
-        (void)fprintf(cli->io.err, "No PVCs found.\n");
+        fprintf(cli->io.err, "No PVCs found.\n");
     if (json_array_size(field_at(json, "orphans")) > 0) {
-        (void)fprintf(cli->io.out, "\n");
+        fprintf(cli->io.out, "\n");
         print_orphans(cli, field_at(json, "orphans"), namespaces, headers);
     }
     if (json_array_size(trash) > 0) {
-        (void)fprintf(cli->io.out, "\n");
+        fprintf(cli->io.out, "\n");
         print_trash(cli, trash, namespaces, headers);
     }
 }

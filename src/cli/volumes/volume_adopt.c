@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -62,8 +63,8 @@ static json_t *describe_claim(const struct adoption *adoption)
 {
     char used[32];
     const char *size = adoption->discard ? "1" : field_text(adoption->orphan, "size");
-    (void)snprintf(used, sizeof(used), "%lldMi",
-                   (long long)(field_number(adoption->orphan, "fileBytes", 0) >> 20) + 1);
+    TEXT_FORMAT(used, "%lldMi",
+                (long long)(field_number(adoption->orphan, "fileBytes", 0) >> 20) + 1);
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[s], s:s*, s:{s:{s:s}}}}", "apiVersion",
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
                      "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
@@ -95,7 +96,7 @@ static void remove_annotation(const struct adoption *adoption)
     json_auto_t *claim = NULL;
     if (get_claim(adoption, &claim, &ignored) == 0 &&
         json_object_del(field_at(claim, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) == 0) {
-        (void)json_object_del(json_object_get(claim, "spec"), "volumeName");
+        json_object_del(json_object_get(claim, "spec"), "volumeName");
         (void)send_request(adoption, "PUT", adoption->claim, json_incref(claim), &ignored);
     }
 }
@@ -117,7 +118,7 @@ static int bind_claim(struct adoption *adoption, struct error *error)
     }
     int result = volume_await_adoption(adoption->client, buf_text(&path), ADOPTION_TIMEOUT_MS,
                                        &response, error);
-    (void)snprintf(adoption->name, sizeof(adoption->name), "%s", field_text(response, "volume"));
+    TEXT_COPY(adoption->name, field_text(response, "volume"));
     return result;
 }
 
@@ -149,8 +150,8 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
                    ensure_claim(&adoption, &error) == 0 && bind_claim(&adoption, &error) == 0;
     if (adopted) {
         remove_annotation(&adoption);
-        (void)fprintf(cli->io.out, "persistentvolumeclaim/%s adopted the volume on %s\n",
-                      adoption.claim, field_text(adoption.orphan, "node"));
+        fprintf(cli->io.out, "persistentvolumeclaim/%s adopted the volume on %s\n", adoption.claim,
+                field_text(adoption.orphan, "node"));
     }
     json_decref(adoption.orphan);
     return adopted ? CLI_OK : cli_fail(cli, &error);
@@ -204,14 +205,13 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one volume");
     const char *volume = cli_operand(arguments, 0);
-    (void)snprintf(claim, sizeof(claim), "deleted-volume-%llu",
-                   (unsigned long long)cli->io.now_wall_ms());
+    TEXT_FORMAT(claim, "deleted-volume-%llu", (unsigned long long)cli->io.now_wall_ms());
     bool deleted = cli_connect(cli, arguments, &adoption.client, &error) == 0 &&
                    find_orphan(&adoption, volume, cli_value(arguments, "node"), &error) == 0 &&
                    discard(&adoption, &error) == 0;
     if (deleted)
-        (void)fprintf(cli->io.out, "volume %s deleted; %s keeps it in the trash for a day, as %s\n",
-                      volume, field_text(adoption.orphan, "node"), adoption.name);
+        fprintf(cli->io.out, "volume %s deleted; %s keeps it in the trash for a day, as %s\n",
+                volume, field_text(adoption.orphan, "node"), adoption.name);
     json_decref(adoption.orphan);
     return deleted ? CLI_OK : cli_fail(cli, &error);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/resource.h"
 #include "confirm.h"
@@ -38,8 +39,8 @@ static void mention_backup(FILE *out, const json_t *claim)
         &choice, (struct model_copy){.position = (uint64_t)field_number(claim, "instantMs", 0),
                                      .is_usable = true});
     if (model_copy_choose(&choice, backup) == MODEL_COPY_NEWER)
-        (void)fprintf(out, "  Its backup of %s is newer; see `shoal volume restore`.\n",
-                      field_text(claim, "lastBackupTime"));
+        fprintf(out, "  Its backup of %s is newer; see `shoal volume restore`.\n",
+                field_text(claim, "lastBackupTime"));
 }
 
 /* Prints what will be lost. Fails if the old node could still be writing. */
@@ -51,30 +52,29 @@ static int explain(const struct failover *failover, struct error *error)
         int64_t instant_ms = field_number(claim, "instantMs", 0);
         int64_t age_ms = field_number(failover->plan, "nowMs", 0) - instant_ms;
         char time[TIMESTAMP_TEXT_BYTES_MAX], age[TIMESTAMP_TEXT_BYTES_MAX];
-        (void)fprintf(out,
-                      "persistentvolumeclaim/%s: %s is replaced by the replica on %s.\n"
-                      "  Writes since %s (%s ago) may be lost.\n",
-                      field_text(claim, "name"), field_text(claim, "from"),
-                      field_text(failover->plan, "nodeName"),
-                      timestamp_format((wall_ms_t)instant_ms, time),
-                      duration_format(age_ms > 0 ? (uint64_t)age_ms : 0, age));
+        fprintf(out,
+                "persistentvolumeclaim/%s: %s is replaced by the replica on %s.\n"
+                "  Writes since %s (%s ago) may be lost.\n",
+                field_text(claim, "name"), field_text(claim, "from"),
+                field_text(failover->plan, "nodeName"),
+                timestamp_format((wall_ms_t)instant_ms, time),
+                duration_format(age_ms > 0 ? (uint64_t)age_ms : 0, age));
         if (field_true(claim, "replaced"))
-            (void)fputs(
-                "  The data was restored or adopted after that. The failover undoes this.\n", out);
+            fputs("  The data was restored or adopted after that. The failover undoes this.\n",
+                  out);
         else if (field_true(claim, "uncertain"))
-            (void)fputs(
-                "  So may earlier ones: the replica may be from a former node of the volume.\n",
-                out);
+            fputs("  So may earlier ones: the replica may be from a former node of the volume.\n",
+                  out);
         mention_backup(out, claim);
         if (!field_true(claim, "fenced"))
             unfenced = field_text(claim, "from");
     }
     if (field_at(failover->plan, "newer") != NULL)
-        (void)fprintf(out, "Warning: %s has a newer replica, which will be overwritten\n",
-                      field_text(failover->plan, "newer"));
+        fprintf(out, "Warning: %s has a newer replica, which will be overwritten\n",
+                field_text(failover->plan, "newer"));
     if (field_at(failover->plan, "unfit") != NULL)
-        (void)fprintf(out, "Warning: the pod cannot run on %s: %s\n",
-                      field_text(failover->plan, "nodeName"), field_text(failover->plan, "unfit"));
+        fprintf(out, "Warning: the pod cannot run on %s: %s\n",
+                field_text(failover->plan, "nodeName"), field_text(failover->plan, "unfit"));
     if (unfenced == NULL || failover->node_is_off)
         return 0;
     return error_set(error, ERROR_CONFLICT,
@@ -96,8 +96,8 @@ static int carry_out(struct failover *failover, struct error *error)
             return -1;
         bool is_done = field_true(progress, "done");
         if (!is_done && strcmp(field_text(progress, "waitsFor"), waits_for) != 0) {
-            (void)snprintf(waits_for, sizeof(waits_for), "%s", field_text(progress, "waitsFor"));
-            (void)fprintf(failover->cli->io.err, "Waiting: %s\n", waits_for);
+            TEXT_COPY(waits_for, field_text(progress, "waitsFor"));
+            fprintf(failover->cli->io.err, "Waiting: %s\n", waits_for);
         }
         if (is_done)
             return 0;
@@ -136,11 +136,10 @@ static int run_failover(struct cli *cli, const struct cli_arguments *arguments)
                    explain(&failover, &error) == 0 && cli_confirm(cli, arguments, &error) == 0 &&
                    carry_out(&failover, &error) == 0;
     if (is_done)
-        (void)fprintf(
-            cli->io.out,
-            "persistentvolumeclaim/%s failed over to %s; its old node keeps any lost writes in "
-            "an orphaned volume\n",
-            claim, field_text(failover.plan, "nodeName"));
+        fprintf(cli->io.out,
+                "persistentvolumeclaim/%s failed over to %s; its old node keeps any lost writes in "
+                "an orphaned volume\n",
+                claim, field_text(failover.plan, "nodeName"));
     json_decref(failover.plan);
     buf_fini(&failover.path);
     return is_done ? CLI_OK : cli_fail(cli, &error);

@@ -60,9 +60,8 @@ static int evict_users(const struct volume_mover *mover, const struct volume_pla
         if (field_at(pod, "metadata.deletionTimestamp") == NULL)
             result = evict(mover, pod, ret_rejection, error);
         if (json_object_get(reported, uid) == NULL)
-            (void)fprintf(mover->cli->io.out, "stopping pod/%s\n",
-                          field_text(pod, "metadata.name"));
-        (void)json_object_set_new(reported, uid, json_null());
+            fprintf(mover->cli->io.out, "stopping pod/%s\n", field_text(pod, "metadata.name"));
+        json_object_set_new(reported, uid, json_null());
     }
     (void)fflush(mover->cli->io.out);
     return result < 0 ? -1 : (int)count;
@@ -109,10 +108,10 @@ static void take_line(struct copying *copying)
         copying->copied_bytes = (uint64_t)copied_bytes;
         output_progress(copying->cli, "%s copied", model_amount_bytes(copying->copied_bytes, text));
     } else if (field_text(json, "error")[0] != '\0') {
-        (void)error_set(&copying->error, field_true(json, "busy") ? ERROR_LIMIT : ERROR_UNAVAILABLE,
-                        "%s", field_text(json, "error"));
+        error_set(&copying->error, field_true(json, "busy") ? ERROR_LIMIT : ERROR_UNAVAILABLE, "%s",
+                  field_text(json, "error"));
     } else if (field_text(json, "skipped")[0] != '\0') {
-        (void)error_set(&copying->error, ERROR_UNSUPPORTED, "%s", field_text(json, "skipped"));
+        error_set(&copying->error, ERROR_UNSUPPORTED, "%s", field_text(json, "skipped"));
     } else {
         copying->done = field_text(json, "node")[0] != '\0';
     }
@@ -154,9 +153,9 @@ static int copy(const struct volume_mover *mover, const struct volume_plan *plan
                 : error_set(error, ERROR_UNAVAILABLE, "the connection to the target node was lost");
     }
     if (result == 0 && copying.copied_bytes > 0)
-        (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s: copied %s%s %s\n", name,
-                      model_amount_bytes(copying.copied_bytes, text),
-                      copying.copied_bytes < 1024 ? " bytes" : "", when);
+        fprintf(mover->cli->io.out, "persistentvolumeclaim/%s: copied %s%s %s\n", name,
+                model_amount_bytes(copying.copied_bytes, text),
+                copying.copied_bytes < 1024 ? " bytes" : "", when);
     buf_fini(&copying.line);
     return result;
 }
@@ -170,7 +169,7 @@ static int copy_early(const struct volume_mover *mover, const struct volume_plan
     if (error->code != ERROR_UNSUPPORTED)
         return error_prefix(error, "the data stays on %s",
                             field_text(json_array_get(plan->claims, index), "status.shoal.node"));
-    (void)error_prefix(error, "persistentvolumeclaim/%s cannot be copied while its pods run", name);
+    error_prefix(error, "persistentvolumeclaim/%s cannot be copied while its pods run", name);
     output_warning(mover->cli, error->message);
     *error = ERROR_INIT;
     return 0;
@@ -196,7 +195,7 @@ static int copy_with_retry(const struct volume_mover *mover, const struct volume
 
 static void print_moved(const struct volume_mover *mover, const char *name, const char *node)
 {
-    (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
+    fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
 }
 
 /* Cancels the moves of the PVCs from index `first` on, and adds the outcome to `error`. Returns 0
@@ -240,9 +239,9 @@ static int execute_plan(const struct volume_mover *mover, const struct volume_pl
     size_t count = json_array_size(plan->claims);
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
-            (void)fprintf(mover->cli->io.out,
-                          "persistentvolumeclaim/%s moves too, because pods mount them together\n",
-                          name_at(plan, i));
+            fprintf(mover->cli->io.out,
+                    "persistentvolumeclaim/%s moves too, because pods mount them together\n",
+                    name_at(plan, i));
         if (copy_early(mover, plan, i, error) < 0)
             return -1;
     }
@@ -272,8 +271,8 @@ int volume_move(const struct volume_mover *mover, json_t *claim, const char *nod
     if (result == 0)
         result = execute_plan(mover, &plan, error);
     else
-        (void)error_prefix(error, "cannot move persistentvolumeclaim/%s",
-                           field_text(claim, "metadata.name"));
+        error_prefix(error, "cannot move persistentvolumeclaim/%s",
+                     field_text(claim, "metadata.name"));
     json_decref(plan.claims);
     return result;
 }
@@ -292,7 +291,7 @@ int volume_claims_on(struct client *client, const char *node, json_t **ret_claim
         return -1;
     for (size_t i = json_array_size(*ret_claims); i > 0; i--)
         if (!is_on(json_array_get(*ret_claims, i - 1), node))
-            (void)json_array_remove(*ret_claims, i - 1);
+            json_array_remove(*ret_claims, i - 1);
     return 0;
 }
 
@@ -318,7 +317,7 @@ int volume_move_all(const struct volume_mover *mover, const char *node, struct e
         if (move_off(mover, claim, node, &failure) == 0)
             continue;
         if (result < 0)
-            (void)cli_fail(mover->cli, &failure);
+            cli_fail(mover->cli, &failure);
         else
             *error = failure;
         result = -1;
@@ -340,7 +339,7 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
         result = error_set(error, ERROR_CONFLICT, "the PVC has just moved to %s: try again",
                            field_text(response, "node"));
     if (result == 0)
-        (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
+        fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
     return result;
 }
 

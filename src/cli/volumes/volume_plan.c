@@ -42,7 +42,7 @@ int volume_list_users(const struct volume_mover *mover, const struct volume_plan
         for (size_t j = 0; j < json_array_size(plan->claims) && !uses; j++)
             uses = volume_is_used(json_array_get(plan->claims, j), pod);
         if (uses && field_text(pod, "spec.nodeName")[0] != '\0')
-            (void)json_array_append(*ret_pods, pod);
+            json_array_append(*ret_pods, pod);
     }
     return 0;
 }
@@ -72,7 +72,7 @@ static int add_companions(const struct volume_mover *mover, json_t *names, struc
         if (resource_get(mover->client, &model_kind_persistentvolumeclaim, plan->namespace_name,
                          name, &claim, error) < 0)
             return -1;
-        (void)json_array_append_new(plan->claims, claim);
+        json_array_append_new(plan->claims, claim);
     }
     return 0;
 }
@@ -96,7 +96,7 @@ static const json_t *find_disk(const json_t *disks, const char *node, struct err
 {
     const json_t *disk = field_find(field_at(disks, "items"), "node", node);
     if (disk == NULL)
-        (void)error_set(error, ERROR_UNAVAILABLE, "node %s does not respond: is it down?", node);
+        error_set(error, ERROR_UNAVAILABLE, "node %s does not respond: is it down?", node);
     return disk;
 }
 
@@ -160,7 +160,7 @@ static const char *take_best(const json_t *disks, const json_t *claim, json_t *c
     }
     if (best == NULL)
         return NULL;
-    (void)json_object_del(candidates, field_text(best, "node"));
+    json_object_del(candidates, field_text(best, "node"));
     return field_text(best, "node");
 }
 
@@ -174,9 +174,9 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
     json_auto_t *candidates = json_object();
     JSON_ARRAY_FOREACH (node, nodes) {
         if (!field_true(node, "spec.unschedulable"))
-            (void)json_object_set_new(candidates, field_text(node, "metadata.name"), json_true());
+            json_object_set_new(candidates, field_text(node, "metadata.name"), json_true());
     }
-    (void)json_object_del(candidates, field_text(claim, "status.shoal.node"));
+    json_object_del(candidates, field_text(claim, "status.shoal.node"));
     while ((plan->node = take_best(disks, claim, candidates)) != NULL) {
         struct error failure = ERROR_INIT;
         if (volume_plan(mover, claim, disks, plan, &failure) == 0)

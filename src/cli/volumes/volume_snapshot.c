@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -26,8 +27,8 @@ struct snapshot {
 static void generate_name(struct snapshot *snapshot)
 {
     const struct timestamp_date now = timestamp_split(snapshot->cli->io.now_wall_ms() / 1000);
-    (void)snprintf(snapshot->name, sizeof(snapshot->name), "%.230s-%04u%02u%02u-%02u%02u%02u",
-                   snapshot->claim, now.year, now.month, now.day, now.hour, now.minute, now.second);
+    TEXT_FORMAT(snapshot->name, "%.230s-%04u%02u%02u-%02u%02u%02u", snapshot->claim, now.year,
+                now.month, now.day, now.hour, now.minute, now.second);
 }
 
 static json_t *describe(const struct snapshot *snapshot, const json_t *claim)
@@ -65,7 +66,7 @@ static bool has_failed(struct client *client, const json_t *claim, struct error 
         failed =
             strcmp(field_text(event, "involvedObject.uid"), field_text(claim, "metadata.uid")) == 0;
         if (failed)
-            (void)error_set(error, ERROR_UNAVAILABLE, "%s", field_text(event, "message"));
+            error_set(error, ERROR_UNAVAILABLE, "%s", field_text(event, "message"));
     }
     return failed;
 }
@@ -162,7 +163,7 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     if (strncmp(snapshot.claim, "pvc/", 4) == 0)
         snapshot.claim += 4;
     if (count == 2)
-        (void)snprintf(snapshot.name, sizeof(snapshot.name), "%s", cli_operand(arguments, 1));
+        TEXT_COPY(snapshot.name, cli_operand(arguments, 1));
     else
         generate_name(&snapshot);
     if (cli_connect(cli, arguments, &snapshot.client, &error) < 0)
@@ -170,8 +171,8 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     client_catch_signals(snapshot.client);
     if (take(&snapshot, &error) < 0)
         return cli_fail(cli, &error);
-    (void)fprintf(cli->io.out, "persistentvolumeclaim/%s is a copy of %s\n", snapshot.name,
-                  snapshot.claim);
+    fprintf(cli->io.out, "persistentvolumeclaim/%s is a copy of %s\n", snapshot.name,
+            snapshot.claim);
     return CLI_OK;
 }
 

@@ -61,7 +61,7 @@ static int run_snapshots(struct cli *cli, const struct cli_arguments *arguments)
     else if (json_array_size(field_at(list, "items")) > 0)
         print_items(cli, field_at(list, "items"), !cli_flag(arguments, "no-headers", false));
     else
-        (void)fprintf(cli->io.err, "No snapshots found.\n");
+        fprintf(cli->io.err, "No snapshots found.\n");
     json_decref(list);
     return result == 0 ? CLI_OK : cli_fail(cli, &error);
 }

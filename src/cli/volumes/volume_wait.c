@@ -23,7 +23,7 @@ int volume_get_users(struct client *client, const json_t *claim, json_t **ret_po
         return -1;
     for (size_t i = json_array_size(*ret_pods); i-- > 0;)
         if (!volume_is_used(claim, json_array_get(*ret_pods, i)))
-            (void)json_array_remove(*ret_pods, i);
+            json_array_remove(*ret_pods, i);
     return 0;
 }
 
@@ -39,10 +39,10 @@ static bool explain_wait(struct client *client, const json_t *claim, struct erro
             user = pod;
     const bool is_found = user != NULL;
     if (is_found)
-        (void)error_set(ret_reason, ERROR_TIMEOUT,
-                        "pvc/%s stays while pod %s uses it; it is deleted with its data as soon "
-                        "as that pod is stopped or replaced",
-                        field_text(claim, "metadata.name"), field_text(user, "metadata.name"));
+        error_set(ret_reason, ERROR_TIMEOUT,
+                  "pvc/%s stays while pod %s uses it; it is deleted with its data as soon "
+                  "as that pod is stopped or replaced",
+                  field_text(claim, "metadata.name"), field_text(user, "metadata.name"));
     return is_found;
 }
 
@@ -143,8 +143,8 @@ static void report_replicas(struct cli *cli, const json_t *replicas)
         output_warning(cli, buf_text(&text));
     }
     if (count > 0)
-        (void)fprintf(cli->io.out, "%zu replica%s the restored data\n", count,
-                      count == 1 ? " has" : "s have");
+        fprintf(cli->io.out, "%zu replica%s the restored data\n", count,
+                count == 1 ? " has" : "s have");
 }
 
 void volume_await_replicas(struct cli *cli, struct client *client, const json_t *claim,

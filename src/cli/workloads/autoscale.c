@@ -50,7 +50,7 @@ static int create(struct cli *cli, const struct cli_arguments *arguments,
     if (client_call_json(client, "POST", buf_text(&path), autoscaler(target, name, settings), NULL,
                          error) < 0)
         return -1;
-    (void)fprintf(cli->io.out, "%s autoscaled\n", buf_text(&title));
+    fprintf(cli->io.out, "%s autoscaled\n", buf_text(&title));
     return 0;
 }
 

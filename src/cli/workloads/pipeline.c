@@ -33,20 +33,19 @@ static json_t *run_of(const struct cli_arguments *arguments, struct error *error
         const char *text = cli_value_at(arguments, "set", i);
         const char *equals = strchr(text, '=');
         if (equals == NULL || equals == text) {
-            (void)error_set(error, ERROR_INVALID, "--set must be PARAMETER=VALUE, not '%.100s'",
-                            text);
+            error_set(error, ERROR_INVALID, "--set must be PARAMETER=VALUE, not '%.100s'", text);
             json_decref(parameters);
             return NULL;
         }
         MEM_AUTO char *parameter = mem_strndup(text, (size_t)(equals - text));
-        (void)json_array_append_new(
-            parameters, json_pack("{s:s, s:s}", "name", parameter, "value", equals + 1));
+        json_array_append_new(parameters,
+                              json_pack("{s:s, s:s}", "name", parameter, "value", equals + 1));
     }
     json_t *metadata = name != NULL ? json_pack("{s:s}", "name", name)
                                     : json_pack("{s:s+}", "generateName", pipeline, "-");
     json_t *spec = json_pack("{s:s, s:o}", "pipeline", pipeline, "parameters", parameters);
     if (cli_flag(arguments, "fresh", false))
-        (void)json_object_set_new(spec, "fresh", json_true());
+        json_object_set_new(spec, "fresh", json_true());
     return json_pack("{s:s, s:s, s:o, s:o}", "apiVersion", model_kind_pipelinerun.api_version,
                      "kind", model_kind_pipelinerun.name, "metadata", metadata, "spec", spec);
 }
@@ -98,8 +97,8 @@ static int run_run(struct cli *cli, const struct cli_arguments *arguments)
     }
     int result = start(arguments, client, wanted, &run, &error);
     if (result == 0) {
-        (void)fprintf(cli->io.out, "pipelinerun.shoal.dev/%s started\n",
-                      field_text(run, "metadata.name"));
+        fprintf(cli->io.out, "pipelinerun.shoal.dev/%s started\n",
+                field_text(run, "metadata.name"));
         (void)fflush(cli->io.out);
     }
     if (result == 0 && cli_flag(arguments, "wait", false))

@@ -50,7 +50,7 @@ static json_t *revisions_of(const json_t *all, const json_t *workload)
         while (at > 0 &&
                model_revision_of(json_array_get(revisions, at - 1)) > model_revision_of(candidate))
             at--;
-        (void)json_array_insert(revisions, at, candidate);
+        json_array_insert(revisions, at, candidate);
     }
     return revisions;
 }
@@ -138,15 +138,15 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
 {
     size_t count = json_array_size(revisions);
     if (number == NULL && count < 2)
-        (void)error_set(error, ERROR_NOT_FOUND, "the workload has no earlier revision");
+        error_set(error, ERROR_NOT_FOUND, "the workload has no earlier revision");
     if (number == NULL)
         return count < 2 ? NULL : json_array_get(revisions, count - 2);
     for (size_t i = 0; i < count; i++)
         if (model_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
             return json_array_get(revisions, i);
-    (void)error_set(error, ERROR_NOT_FOUND,
-                    "revision %s not found; `shoal rollout history` lists the available revisions",
-                    number);
+    error_set(error, ERROR_NOT_FOUND,
+              "revision %s not found; `shoal rollout history` lists the available revisions",
+              number);
     return NULL;
 }
 
@@ -188,7 +188,7 @@ static int print_template(struct cli *cli, const json_t *revision, struct error 
     json_auto_t *template = model_revision_template(revision);
     int result = model_yaml_write(template, &text, error);
     if (result == 0)
-        (void)fputs(buf_text(&text), cli->io.out);
+        fputs(buf_text(&text), cli->io.out);
     return result;
 }
 
@@ -230,11 +230,10 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
         revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
     if (revision != NULL && cli_value(arguments, "to-revision") == NULL && subject.reverted > 0 &&
         model_revision_of(revision) == subject.reverted)
-        (void)fprintf(
-            cli->io.out,
-            "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
-            "go back further, use --to-revision.\n",
-            subject.reverted);
+        fprintf(cli->io.out,
+                "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
+                "go back further, use --to-revision.\n",
+                subject.reverted);
     else if (revision != NULL)
         code =
             patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL, PATCH_JSON,

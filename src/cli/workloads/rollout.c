@@ -44,7 +44,7 @@ static int run_restart(struct cli *cli, const struct cli_arguments *arguments)
     char now[40];
     time_t seconds = (time_t)(cli->io.now_wall_ms() / 1000);
     struct tm utc;
-    (void)strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
+    strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
     return patch_workloads(cli, arguments, PATCH_MERGE,
                            json_pack("{s:{s:{s:{s:{s:s}}}}}", "spec", "template", "metadata",
                                      "annotations", "kubectl.kubernetes.io/restartedAt", now),
@@ -139,9 +139,9 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
             result = rollout_check_progress(workload, buf_text(&title), error);
         bool again = result == 0 && waits_for(workload, buf_text(&title), &text);
         if (result == 0 && !again)
-            (void)fprintf(cli->io.out, "%s successfully rolled out\n", buf_text(&title));
+            fprintf(cli->io.out, "%s successfully rolled out\n", buf_text(&title));
         else if (result == 0 && strcmp(buf_text(&text), buf_text(&printed)) != 0)
-            (void)fprintf(cli->io.out, "%s\n", buf_text(&text));
+            fprintf(cli->io.out, "%s\n", buf_text(&text));
         (void)fflush(cli->io.out);
         if (!again || !wait)
             break;

@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "cli/run.h"
 #include "client/client.h"
 #include "client/resource.h"
@@ -88,7 +89,7 @@ static int add_env(json_t *env, struct cli *cli, const char *text, struct error 
     char name[256];
     if (length == 0 || length >= sizeof(name))
         return error_set(error, ERROR_INVALID, "--env must be NAME=VALUE, not '%.100s'", text);
-    (void)snprintf(name, sizeof(name), "%.*s", (int)length, text);
+    TEXT_FORMAT(name, "%.*s", (int)length, text);
     const char *value = text[length] == '=' ? text + length + 1 : cli->io.environment(name);
     json_t *item = value != NULL ? json_pack("{s:s, s:s}", "name", name, "value", value) : NULL;
     if (value != NULL && item == NULL)
@@ -96,7 +97,7 @@ static int add_env(json_t *env, struct cli *cli, const char *text, struct error 
     json_t *old = field_find(env, "name", name);
     if (item == NULL || old == NULL)
         return item != NULL ? json_array_append_new(env, item) : 0;
-    (void)json_object_clear(old);
+    json_object_clear(old);
     return json_object_update_new(old, item);
 }
 
@@ -128,7 +129,7 @@ static json_t *metadata_of(const char *image)
         if (plain || length > 0)
             prefix[length++] = (char)(plain ? c : '-');
     }
-    (void)snprintf(prefix + length, sizeof(prefix) - length, "-");
+    snprintf(prefix + length, sizeof(prefix) - length, "-");
     return json_pack("{s:s}", "generateName", length > 0 ? prefix : "run-");
 }
 
@@ -154,9 +155,8 @@ static int add_resources(const struct cli_arguments *arguments, json_t *pod, str
                   cli_value(arguments, "gpus"), "cpu", cli_value(arguments, "cpus"), "memory",
                   cli_value(arguments, "memory"));
     if (json_object_size(field_at(limits, "resources.limits")) > 0)
-        (void)json_object_update_recursive(json_array_get(field_at(pod, "spec.containers"), 0),
-                                           limits);
-    (void)json_object_update_new(
+        json_object_update_recursive(json_array_get(field_at(pod, "spec.containers"), 0), limits);
+    json_object_update_new(
         field_at(pod, "spec"),
         json_pack("{s:s*}", "priorityClassName", cli_value(arguments, "priority-class")));
     for (size_t i = 0; i < cli_values_count(arguments, "volume"); i++) {
@@ -180,7 +180,7 @@ static int complete_pod(const struct running *running, json_t *pod, struct error
     const char *name = cli_value(arguments, "name");
     json_t *container = json_array_get(field_at(pod, "spec.containers"), 0);
     json_auto_t *env = json_array(), *ports = json_array();
-    (void)json_array_extend(env, json_object_get(container, "env"));
+    json_array_extend(env, json_object_get(container, "env"));
     for (size_t i = 0; i < cli_values_count(arguments, "env"); i++)
         if (add_env(env, running->pod.cli, cli_value_at(arguments, "env", i), error) < 0)
             return -1;
@@ -191,7 +191,7 @@ static int complete_pod(const struct running *running, json_t *pod, struct error
                                                             json_string(name)) < 0))
         return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
     if (name != NULL)
-        (void)json_object_del(field_at(pod, "metadata"), "generateName");
+        json_object_del(field_at(pod, "metadata"), "generateName");
     if (add_resources(arguments, pod, error) < 0)
         return -1;
     return json_object_update_new(container,
@@ -266,10 +266,10 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
         if (ended != NULL || failed)
             *ret_code = is_interrupted ? RUN_CODE_NOT_RUN : code;
         if (failed && (ended == NULL || strcmp(reason, "Error") != 0))
-            (void)fprintf(running->pod.cli->io.err, "shoal: %s\n",
-                          message[0] != '\0'  ? message
-                          : reason[0] != '\0' ? reason
-                                              : pod_state_message(pod));
+            fprintf(running->pod.cli->io.err, "shoal: %s\n",
+                    message[0] != '\0'  ? message
+                    : reason[0] != '\0' ? reason
+                                        : pod_state_message(pod));
         json_decref(pod);
         if (ended != NULL || failed)
             return 0;
@@ -290,10 +290,10 @@ static int finish_pod(struct running *running, bool deletes)
         if (client_is_interrupted(running->pod.client))
             code = RUN_CODE_INTERRUPTED;
         else
-            (void)cli_fail(running->pod.cli, &error);
+            cli_fail(running->pod.cli, &error);
     }
     if (deletes && own_pod_delete(&running->pod, &error) < 0)
-        (void)cli_fail(running->pod.cli, &error);
+        cli_fail(running->pod.cli, &error);
     return code;
 }
 
@@ -309,11 +309,11 @@ static int run_pod(struct running *running)
     if (cli_connect(running->pod.cli, arguments, &running->pod.client, &error) < 0 ||
         complete_pod(running, manifest, &error) < 0 ||
         own_pod_create(&running->pod, json_incref(manifest), &error) < 0) {
-        (void)cli_fail(running->pod.cli, &error);
+        cli_fail(running->pod.cli, &error);
         return RUN_CODE_NOT_RUN;
     }
     if (cli_flag(running->arguments, "detach", false)) {
-        (void)fprintf(running->pod.cli->io.out, "%s\n", buf_text(&running->pod.name));
+        fprintf(running->pod.cli->io.out, "%s\n", buf_text(&running->pod.name));
         return CLI_OK;
     }
     return finish_pod(running, cli_flag(running->arguments, "rm", true));

@@ -53,8 +53,8 @@ struct job_run {
 static void append_to(json_t *object, const char *key, json_t *item)
 {
     if (json_object_get(object, key) == NULL)
-        (void)json_object_set_new(object, key, json_array());
-    (void)json_array_append_new(json_object_get(object, key), item);
+        json_object_set_new(object, key, json_array());
+    json_array_append_new(json_object_get(object, key), item);
 }
 
 static json_t *main_container(const json_t *pod)
@@ -90,11 +90,11 @@ static void add_workspace(struct job_run *job, json_t *pod)
 {
     json_t *spec = field_at(pod, "spec"), *container = main_container(pod);
     json_t *resources = json_deep_copy(field_at(container, "resources"));
-    (void)json_object_del(field_at(resources, "limits"), "nvidia.com/gpu");
+    json_object_del(field_at(resources, "limits"), "nvidia.com/gpu");
     job->files = json_pack("{s:o}", "reference", name_upload());
     append_to(spec, "volumes", json_pack("{s:s, s:o}", "name", "files", "image", job->files));
     run_mount(pod, "workspace", WORKSPACE, "emptyDir", json_object());
-    (void)json_object_set_new(container, "workingDir", json_string(WORKSPACE));
+    json_object_set_new(container, "workingDir", json_string(WORKSPACE));
     append_to(spec, "initContainers",
               json_pack("{s:s, s:s, s:[s, s, s, s], s:o*, s:[{s:s, s:s}, {s:s, s:s}]}", "name",
                         "copy-files", "image", field_text(container, "image"), "command", "cp",
@@ -107,7 +107,7 @@ static void add_workspace(struct job_run *job, json_t *pod)
 static void add_results(struct job_run *job, json_t *pod, json_t *annotations)
 {
     for (long i = 0; i < job->nodes_count; i++)
-        (void)json_array_append_new(
+        json_array_append_new(
             job->claims,
             json_pack("{s:s, s:s, s:{s:o, s:{s:s}}, s:{s:[s], s:{s:{s:s}}}}", "apiVersion", "v1",
                       "kind", "PersistentVolumeClaim", "metadata", "name",
@@ -118,8 +118,7 @@ static void add_results(struct job_run *job, json_t *pod, json_t *annotations)
               json_pack("{s:s}", "claimName",
                         field_text(json_array_get(job->claims, 0), "metadata.name")));
     if (job->nodes_count > 1)
-        (void)json_object_set_new(annotations, "shoal.dev/volume-per-index",
-                                  json_string("results"));
+        json_object_set_new(annotations, "shoal.dev/volume-per-index", json_string("results"));
 }
 
 /* The Job has retries, so that it may be displaced and resume. Its own errors are final. */
@@ -136,11 +135,11 @@ static json_t *job_of(struct job_run *job, json_t *pod)
         add_workspace(job, pod);
     run_mount(pod, "shm", "/dev/shm", "emptyDir", json_pack("{s:s}", "medium", "Memory"));
     if (job->nodes_count > 1)
-        (void)json_object_set_new(spec, "affinity",
-                                  json_pack("{s:{s:[{s:s, s:{s:{s:s}}}]}}", "podAntiAffinity",
-                                            "requiredDuringSchedulingIgnoredDuringExecution",
-                                            "topologyKey", "kubernetes.io/hostname",
-                                            "labelSelector", "matchLabels", "job-name", name));
+        json_object_set_new(spec, "affinity",
+                            json_pack("{s:{s:[{s:s, s:{s:{s:s}}}]}}", "podAntiAffinity",
+                                      "requiredDuringSchedulingIgnoredDuringExecution",
+                                      "topologyKey", "kubernetes.io/hostname", "labelSelector",
+                                      "matchLabels", "job-name", name));
     json_t *rules = json_pack("[{s:s, s:[{s:s}]}, {s:s, s:{s:s, s:[i]}}]", "action", "Ignore",
                               "onPodConditions", "type", "DisruptionTarget", "action", "FailJob",
                               "onExitCodes", "operator", "NotIn", "values", 0);
@@ -176,7 +175,7 @@ static int upload_directory(struct job_run *job, struct error *error)
     const struct images_scope scope = {job->cli, job->client, job->namespace_name};
     const struct upload_request request = {
         .path = ".", .name = field_text(job->files, "reference"), .ignore = &ignore};
-    (void)fprintf(job->cli->io.err, "Sending the current directory to " WORKSPACE "\n");
+    fprintf(job->cli->io.err, "Sending the current directory to " WORKSPACE "\n");
     arena_init(&arena, 0);
     const bool is_sent =
         file_read_optional(".dockerignore", IGNORE_FILE_BYTES_MAX, &text, error) == 0 &&
@@ -216,7 +215,7 @@ static int validate_job(const struct job_run *job, json_t *manifest, struct erro
     if (strstr(error->message, MODEL_USER_NAMESPACES_LABEL) == NULL)
         return -1;
     *error = ERROR_INIT;
-    (void)json_object_set_new(field_at(manifest, "spec.template.spec"), "hostUsers", json_false());
+    json_object_set_new(field_at(manifest, "spec.template.spec"), "hostUsers", json_false());
     return post_manifest(job, manifest, "?dryRun=All", error);
 }
 
@@ -234,12 +233,12 @@ static int submit_job(struct job_run *job, json_t *manifest, struct error *error
                          job->namespace_name, name, &live, &ERROR_INIT) < 0 &&
             post_manifest(job, claim, "", error) < 0)
             return -1;
-        (void)fprintf(job->cli->io.err, "persistentvolumeclaim/%s %s for " RESULTS "\n", name,
-                      live != NULL ? "reused" : "created");
+        fprintf(job->cli->io.err, "persistentvolumeclaim/%s %s for " RESULTS "\n", name,
+                live != NULL ? "reused" : "created");
     }
     if (post_manifest(job, manifest, "", error) < 0)
         return -1;
-    (void)fprintf(job->cli->io.err, "job.batch/%s created\n", buf_text(&job->name));
+    fprintf(job->cli->io.err, "job.batch/%s created\n", buf_text(&job->name));
     return 0;
 }
 
@@ -267,7 +266,7 @@ static void show_waiting(struct job_run *job)
         field_text(entry != NULL ? entry : json_array_get(field_at(why, "slots"), 0), "reason"));
     if (reason.size_bytes == 0 || strcmp(buf_text(&reason), buf_text(&job->reason)) == 0)
         return;
-    (void)fprintf(job->cli->io.err, "Waiting: %s\n", buf_text(&reason));
+    fprintf(job->cli->io.err, "Waiting: %s\n", buf_text(&reason));
     buf_clear(&job->reason);
     buf_append_text(&job->reason, buf_text(&reason));
 }
@@ -345,8 +344,7 @@ static int report_failure(const struct job_run *job, const json_t *live)
     else
         output_plain(&text, field_text(cause, field_text(cause, "message")[0] != '\0' ? "message"
                                                                                       : "reason"));
-    (void)fprintf(job->cli->io.err, "shoal: Job %s failed: %s\n", buf_text(&job->name),
-                  buf_text(&text));
+    fprintf(job->cli->io.err, "shoal: Job %s failed: %s\n", buf_text(&job->name), buf_text(&text));
     return code > 0 && code <= UINT8_MAX ? (int)code : RUN_CODE_NOT_RUN;
 }
 
@@ -398,16 +396,16 @@ static int follow_job(struct job_run *job)
     log_merge_free(merge);
     const bool is_interrupted = code < 0 && client_is_interrupted(job->client);
     if (code < 0 && !is_interrupted)
-        (void)cli_fail(job->cli, &error);
+        cli_fail(job->cli, &error);
     job_path(job, "?propagationPolicy=Background", &path);
     if (code >= 0 ? cli_flag(job->arguments, "rm", false)
                   : (is_interrupted || job->cannot_start) && cli_flag(job->arguments, "rm", true)) {
         if (client_delete(job->client, buf_text(&path), &error) < 0)
-            (void)cli_fail(job->cli, &error);
+            cli_fail(job->cli, &error);
     } else if (code < 0 && error.code != ERROR_NOT_FOUND) {
-        (void)fprintf(job->cli->io.err,
-                      "The Job continues. To follow it, run: shoal logs -f job/%s -n %s\n",
-                      buf_text(&job->name), job->namespace_name);
+        fprintf(job->cli->io.err,
+                "The Job continues. To follow it, run: shoal logs -f job/%s -n %s\n",
+                buf_text(&job->name), job->namespace_name);
     }
     return code >= 0 ? code : is_interrupted ? RUN_CODE_INTERRUPTED : RUN_CODE_NOT_RUN;
 }
@@ -423,7 +421,7 @@ static int print_or_submit(struct job_run *job, json_t *manifest)
                                                                  : CLI_OK;
     }
     if (submit_job(job, manifest, &error) < 0) {
-        (void)cli_fail(job->cli, &error);
+        cli_fail(job->cli, &error);
         return RUN_CODE_NOT_RUN;
     }
     if (!cli_flag(job->arguments, "detach", false))

@@ -102,7 +102,6 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct local local;
-    (void)arguments;
     if (local_read(&local, LOCAL_SETTINGS, &error) < 0 || require_running(&local, &error) < 0)
         return cli_fail(cli, &error);
     print_status(cli, &local);

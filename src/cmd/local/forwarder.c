@@ -203,7 +203,6 @@ static int reserve_ipv6_port(const struct local *local, int port, struct error *
 static int run_forwarder(const struct local *local, const void *context, struct error *error)
 {
     struct pollfd listeners[LISTENERS_COUNT];
-    (void)context;
     for (int i = 0; i < LISTENERS_COUNT; i++) {
         listeners[i] = (struct pollfd){.fd = -1, .events = POLLIN};
         if (open_listener(local, i, &listeners[i].fd, error) < 0 ||

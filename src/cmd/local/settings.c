@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "installation.h"
 #include "local.h"
@@ -85,7 +86,7 @@ int local_read(struct local *local, const char *path, struct error *error)
     for (size_t i = 0; i < LOCAL_PORTS_COUNT; i++)
         local->ports[i] = (uint16_t)ports[i];
     local->user = (struct local_user){.uid = (uid_t)uid, .gid = (gid_t)gid};
-    snprintf(local->user.kubeconfig, sizeof(local->user.kubeconfig), "%s", kubeconfig);
+    TEXT_COPY(local->user.kubeconfig, kubeconfig);
     return 0;
 }
 

@@ -66,7 +66,7 @@ static json_t *list_orders(struct session *session)
     buf_append_text(&url, buf_text(&session->orders_url));
     for (size_t i = 0; i < PAGES_MAX && url.size_bytes > 0; i++) {
         json_auto_t *page = session_post(session, buf_text(&url), NULL, &ignored);
-        (void)json_array_extend(urls, json_object_get(page, "orders"));
+        json_array_extend(urls, json_object_get(page, "orders"));
         follow_next(page != NULL ? buf_text(&session->response.links) : "", &url);
     }
     return urls;
@@ -105,8 +105,7 @@ static int create_order(struct call *call, struct buf *url, struct error *error)
     struct session *session = &call->session;
     json_t *identifiers = json_array();
     KUBE_FOREACH (host, call->hosts)
-        (void)json_array_append_new(identifiers,
-                                    json_pack("{s:s, s:s}", "type", "dns", "value", host));
+        json_array_append_new(identifiers, json_pack("{s:s, s:s}", "type", "dns", "value", host));
     if (session_send(session, field_text(session->directory, "newOrder"),
                      json_pack("{s:o}", "identifiers", identifiers), error) < 0)
         return error_prefix(error, "cannot place the order");
@@ -127,9 +126,9 @@ static int place(struct call *call, bool may_be_placed, struct error *error)
     else if (url.size_bytes == 0)
         result = create_order(call, &url, error);
     if (result == 0) {
-        (void)json_object_set_new(call->status, "url", json_string(buf_text(&url)));
-        (void)json_object_set_new(call->status, "accountURL",
-                                  json_string(buf_text(&call->session.account_url)));
+        json_object_set_new(call->status, "url", json_string(buf_text(&url)));
+        json_object_set_new(call->status, "accountURL",
+                            json_string(buf_text(&call->session.account_url)));
         call->wait_ms = 0;
     }
     return result;
@@ -169,16 +168,16 @@ static int take_record(struct call *call, const char *host, const json_t *challe
 {
     json_t *record = field_find(json_object_get(call->status, "records"), "host", host);
     if (json_object_get(call->status, "records") == NULL)
-        (void)json_object_set_new(call->status, "records", json_array());
+        json_object_set_new(call->status, "records", json_array());
     if (record == NULL) {
-        (void)json_array_append_new(json_object_get(call->status, "records"),
-                                    json_pack("{s:s, s:o, s:s}", "host", host, "keyAuthorization",
-                                              key_authorization_of(call, challenge), "state",
-                                              RECORD_WANTED));
+        json_array_append_new(json_object_get(call->status, "records"),
+                              json_pack("{s:s, s:o, s:s}", "host", host, "keyAuthorization",
+                                        key_authorization_of(call, challenge), "state",
+                                        RECORD_WANTED));
     } else if (strcmp(field_text(record, "state"), RECORD_PUBLISHED) == 0) {
         if (answer_challenge(call, host, challenge, error) < 0)
             return -1;
-        (void)json_object_set_new(record, "state", json_string(RECORD_ANSWERED));
+        json_object_set_new(record, "state", json_string(RECORD_ANSWERED));
     }
     return 0;
 }
@@ -196,9 +195,9 @@ static int take_challenge(struct call *call, const char *host, const json_t *cha
         call->wait_ms = PUBLISH_MS;
     else if (!published->answered && answer_challenge(call, host, challenge, error) < 0)
         return -1;
-    (void)json_array_append_new(
-        open, json_pack("{s:s, s:s, s:o, s:b}", "host", host, "token", token, "keyAuthorization",
-                        key_authorization_of(call, challenge), "answered", (int)is_published));
+    json_array_append_new(open, json_pack("{s:s, s:s, s:o, s:b}", "host", host, "token", token,
+                                          "keyAuthorization", key_authorization_of(call, challenge),
+                                          "answered", (int)is_published));
     return 0;
 }
 
@@ -246,7 +245,7 @@ static int authorize(struct call *call, const json_t *order, struct error *error
         result = authorization != NULL ? take_authorization(call, authorization, open, error) : -1;
     }
     if (result == 0)
-        (void)json_object_set(call->status, "challenges", open);
+        json_object_set(call->status, "challenges", open);
     return result;
 }
 
@@ -311,9 +310,9 @@ static int download(struct call *call, const json_t *order, struct error *error)
         return error_prefix(error, "cannot use the CA's certificate");
     if (json_object_set_new(call->status, "chain", json_string(chain)) != 0)
         return error_set(error, ERROR_CORRUPT, "the CA's certificate is not text");
-    (void)json_object_set_new(call->status, "state", json_string(ORDER_ISSUED));
+    json_object_set_new(call->status, "state", json_string(ORDER_ISSUED));
     call->is_issued = true;
-    (void)json_object_del(call->status, "challenges");
+    json_object_del(call->status, "challenges");
     call->wait_ms = 0;
     call->session.retry_wall_ms = 0; /* No request follows. */
     return 0;
@@ -343,7 +342,7 @@ static int advance(struct call *call, struct error *error)
 static uint64_t count_up(json_t *status, const char *field, int64_t before)
 {
     uint64_t count = (uint32_t)before + (uint64_t)1;
-    (void)json_object_set_new(status, field, json_integer((json_int_t)count));
+    json_object_set_new(status, field, json_integer((json_int_t)count));
     return count;
 }
 
@@ -351,7 +350,7 @@ static uint64_t count_up(json_t *status, const char *field, int64_t before)
 static void set_attempt(struct call *call, const char *field, uint64_t wait_ms)
 {
     wall_ms_t wall_ms = wait_ms > 0 ? now_of(call) + wait_ms : 0;
-    (void)json_object_del(call->status, field);
+    json_object_del(call->status, field);
     order_set_time(call->status, field,
                    wall_ms > call->session.retry_wall_ms ? wall_ms : call->session.retry_wall_ms);
 }
@@ -359,9 +358,9 @@ static void set_attempt(struct call *call, const char *field, uint64_t wait_ms)
 static void record_success(struct call *call)
 {
     if (json_object_del(call->status, "errors") == 0)
-        (void)json_object_del(call->status, "message");
-    (void)json_object_del(call->status, "revision");
-    (void)json_object_del(call->status, "earliestAttempt");
+        json_object_del(call->status, "message");
+    json_object_del(call->status, "revision");
+    json_object_del(call->status, "earliestAttempt");
     set_attempt(call, "nextAttempt", call->wait_ms);
 }
 
@@ -377,11 +376,11 @@ static void record_error(struct call *call, uint64_t revision, struct error *err
         call->status = json_pack("{s:s, s:I, s:O*}", "state", ORDER_FAILED, "failures",
                                  (json_int_t)failures_count, "records",
                                  json_object_get(call->status, "records"));
-        (void)json_object_set_new(call->order, "status", call->status);
-        (void)json_object_del(call->order, "data");
+        json_object_set_new(call->order, "status", call->status);
+        json_object_del(call->order, "data");
     }
-    (void)json_object_set_new(call->status, "message", acme_message(error));
-    (void)json_object_set_new(call->status, "revision", json_string(acme_hex(revision, text)));
+    json_object_set_new(call->status, "message", acme_message(error));
+    json_object_set_new(call->status, "revision", json_string(acme_hex(revision, text)));
     set_attempt(call, "nextAttempt", backoff.wait_ms);
     set_attempt(call, "earliestAttempt", backoff.least_ms);
 }

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/object/acme.h"
 #include "model/validation/name.h"
 #include "service/ingress.h"
@@ -54,17 +55,16 @@ static void add(struct certificates *certificates, const char *namespace_name, c
                 const char *secret)
 {
     char key[sizeof(struct acme_subject)];
-    (void)snprintf(key, sizeof(key), "%s/%s/%s", namespace_name, ingress, secret);
+    TEXT_FORMAT(key, "%s/%s/%s", namespace_name, ingress, secret);
     struct certificate *certificate = first_from(certificates, key);
     if (certificate == NULL || strcmp(certificate->key, key) != 0) {
         certificate = MEM_NEW(struct certificate);
         struct acme_subject *subject = &certificate->subject;
         certificate->key = mem_strdup(key);
         certificate->due_boot_ms = BOOT_MS_NEVER;
-        (void)snprintf(subject->namespace_name, sizeof(subject->namespace_name), "%s",
-                       namespace_name);
-        (void)snprintf(subject->ingress, sizeof(subject->ingress), "%s", ingress);
-        (void)snprintf(subject->secret, sizeof(subject->secret), "%s", secret);
+        TEXT_COPY(subject->namespace_name, namespace_name);
+        TEXT_COPY(subject->ingress, ingress);
+        TEXT_COPY(subject->secret, secret);
         (void)acme_order_key(namespace_name, secret, certificate->order_key);
         (void)model_ingress_key(namespace_name, ingress, certificate->ingress_key);
         RB_INSERT(certificate_tree, &certificates->tree, certificate);
@@ -113,8 +113,7 @@ static void mark_in_namespace(struct certificates *certificates, const char *nam
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct certificate *certificate;
-    (void)snprintf(prefix, sizeof(prefix), "%s/%s%s", namespace_name, ingress,
-                   ingress[0] != '\0' ? "/" : "");
+    TEXT_FORMAT(prefix, "%s/%s%s", namespace_name, ingress, ingress[0] != '\0' ? "/" : "");
     FOREACH_WITH_PREFIX(certificate, certificates, prefix)
     {
         if (secret[0] == '\0' || strcmp(certificate->subject.secret, secret) == 0)
@@ -318,7 +317,7 @@ void acme_each_certificate(struct certificates *certificates, const char *ingres
     char prefix[MODEL_KEY_TEXT_BYTES_MAX] = "";
     struct certificate *certificate;
     if (ingress != NULL)
-        (void)snprintf(prefix, sizeof(prefix), "%s/", ingress);
+        TEXT_FORMAT(prefix, "%s/", ingress);
     FOREACH_WITH_PREFIX(certificate, certificates, prefix)
     {
         const struct acme_subject *subject = &certificate->subject;

@@ -24,7 +24,7 @@ static void add_host(json_t *hosts, const char *host)
         return;
     while (at < count && strcmp(json_text(json_array_get(hosts, at)), host) < 0)
         at++;
-    (void)json_array_insert_new(hosts, at, json_string(host));
+    json_array_insert_new(hosts, at, json_string(host));
 }
 
 static bool has_wildcard_for(const json_t *hosts, const char *host)
@@ -41,7 +41,7 @@ static void drop_covered_hosts(json_t *hosts)
     for (size_t i = json_array_size(hosts); i > 0; i--) {
         const char *host = json_text(json_array_get(hosts, i - 1));
         if (host[0] != '*' && has_wildcard_for(hosts, host))
-            (void)json_array_remove(hosts, i - 1);
+            json_array_remove(hosts, i - 1);
     }
 }
 
@@ -93,7 +93,7 @@ static bool read_issuer(const struct acme_node *node, const char *name, struct d
     if (!model_key_set(&key, MODEL_KIND_ACMEISSUER, "", name))
         return false;
     if (store_quarantined_object(node->view->store, model_key_format(&key, text)) != NULL) {
-        (void)error_set(&demand->error, ERROR_UNAVAILABLE, "ACMEIssuer %s is quarantined", name);
+        error_set(&demand->error, ERROR_UNAVAILABLE, "ACMEIssuer %s is quarantined", name);
         return true;
     }
     const struct store_object *object = store_object(node->view->store, text);
@@ -113,9 +113,9 @@ static void choose_issuer(const struct acme_node *node, struct demand *demand)
     if (read_issuer(node, name, demand) || read_issuer(node, DEFAULT_ISSUER, demand))
         return;
     if (name[0] != '\0' && !string_has_prefix(name, "letsencrypt")) {
-        (void)error_set(&demand->error, ERROR_NOT_FOUND,
-                        "an administrator must create an ACMEIssuer with the name in the "
-                        "Ingress's annotation, or one named " DEFAULT_ISSUER);
+        error_set(&demand->error, ERROR_NOT_FOUND,
+                  "an administrator must create an ACMEIssuer with the name in the "
+                  "Ingress's annotation, or one named " DEFAULT_ISSUER);
         return;
     }
     demand->server =
@@ -135,7 +135,7 @@ static void check(const struct acme_node *node, const struct acme_subject *subje
         (void)records_authorize(node->services, subject->namespace_name, demand->issuer->dns01,
                                 demand->hosts, &demand->dns01, &demand->error);
     KUBE_LOCAL_TREE(owner_reference, owner, demand->issuer_owner);
-    (void)json_object_set_new(demand->dns01, "issuer", json_string(owner->name));
+    json_object_set_new(demand->dns01, "issuer", json_string(owner->name));
     /* An issuer gets a new account when its server changes, or when it is created again. */
     const uint64_t seed = hash64(owner->uid, strlen(owner->uid), 0);
     (void)acme_hex(hash64(demand->server, strlen(demand->server), seed), demand->account);

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
@@ -19,7 +20,7 @@
 
 const char *acme_hex(uint64_t hash, char text[static FINGERPRINT_BYTES])
 {
-    (void)snprintf(text, FINGERPRINT_BYTES, "%016" PRIx64, hash);
+    snprintf(text, FINGERPRINT_BYTES, "%016" PRIx64, hash);
     return text;
 }
 
@@ -70,8 +71,8 @@ static struct model_key key_of(const char *namespace_name, const char *secret)
 {
     struct model_key key = {.kind = MODEL_KIND_ACMEORDER};
     char hash[FINGERPRINT_BYTES];
-    (void)snprintf(key.name, sizeof(key.name), "%s.%s", namespace_name,
-                   acme_hex(hash64(secret, strlen(secret), 0), hash));
+    TEXT_FORMAT(key.name, "%s.%s", namespace_name,
+                acme_hex(hash64(secret, strlen(secret), 0), hash));
     return key;
 }
 
@@ -101,10 +102,9 @@ bool acme_order_subject(const struct store_object *order, struct acme_subject *r
     if (slash == NULL || strlen(secret) >= sizeof(key) ||
         strlen(spec->ingress) >= sizeof(ret_subject->ingress))
         return false;
-    (void)snprintf(ret_subject->namespace_name, sizeof(ret_subject->namespace_name), "%.*s",
-                   (int)(slash - secret), secret);
-    (void)snprintf(ret_subject->secret, sizeof(ret_subject->secret), "%s", slash + 1);
-    (void)snprintf(ret_subject->ingress, sizeof(ret_subject->ingress), "%s", spec->ingress);
+    TEXT_FORMAT(ret_subject->namespace_name, "%.*s", (int)(slash - secret), secret);
+    TEXT_COPY(ret_subject->secret, slash + 1);
+    TEXT_COPY(ret_subject->ingress, spec->ingress);
     return model_is_namespace_name(ret_subject->namespace_name) &&
            model_may_be_name(&model_kind_secret, ret_subject->secret) &&
            model_ingress_key(ret_subject->namespace_name, ret_subject->ingress, key);

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
@@ -79,7 +80,7 @@ static void read_stored(struct planner *planner, struct stored *stored)
     const struct store_object *object = store_object(store, stored->key);
     struct error error = ERROR_INIT;
     if (store_quarantined_object(store, stored->key) != NULL)
-        (void)error_set(&planner->unreadable, ERROR_UNAVAILABLE, "%s is quarantined", stored->key);
+        error_set(&planner->unreadable, ERROR_UNAVAILABLE, "%s is quarantined", stored->key);
     if (object == NULL)
         return;
     stored->hlc = object->version.hlc;
@@ -98,10 +99,10 @@ static void read_named(struct planner *planner, enum model_kind kind, const char
 {
     struct model_key key;
     if (!model_key_set(&key, kind, namespace_name, name)) {
-        (void)error_set(&planner->unreadable, ERROR_INVALID, "its name is invalid");
+        error_set(&planner->unreadable, ERROR_INVALID, "its name is invalid");
         return;
     }
-    (void)model_key_format(&key, stored->key);
+    model_key_format(&key, stored->key);
     read_stored(planner, stored);
 }
 
@@ -116,8 +117,8 @@ static bool read_provider(struct planner *planner, const struct kube_acme_dns01 
         return false;
     KUBE_LOCAL_TREE(acme_provider, credentials, planner->credentials.json);
     planner->provider = slice_parse(dns01->json);
-    (void)json_object_del(planner->provider, "domains");
-    (void)json_object_set_new(planner->provider, "data", slice_parse(credentials->data->json));
+    json_object_del(planner->provider, "domains");
+    json_object_set_new(planner->provider, "data", slice_parse(credentials->data->json));
     planner->demand.revision = hash64_pair(planner->demand.revision, planner->credentials.hlc);
     return planner->provider != NULL;
 }
@@ -248,12 +249,12 @@ static void settle(struct planner *planner, bool is_installed)
         strcmp(old->fingerprint, planner->fingerprint) == 0
             ? slice_parse(old->json)
             : json_pack("{s:s, s:s}", "state", ORDER_VALID, "fingerprint", planner->fingerprint);
-    (void)json_object_set_new(order, "status", status);
+    json_object_set_new(order, "status", status);
     /* A tenant can forge the Secret's annotations, so only an issued certificate earns a free
      * renewal. That waits for a third of the remaining time, even if the CA has backdated it. */
     if (is_installed && planner_order_fits(planner) && end_wall_ms > now_wall_ms) {
         order_set_time(status, "renewable", now_wall_ms + (end_wall_ms - now_wall_ms) / 3);
-        (void)json_object_set_new(status, "server", json_string(planner->demand.server));
+        json_object_set_new(status, "server", json_string(planner->demand.server));
     }
     plan_write(planner->plan, order);
 }
@@ -386,7 +387,7 @@ static bool is_left_to_other(struct planner *planner)
     struct demand demand;
     if (planner->order.json == NULL || is_own_order(planner))
         return false;
-    (void)snprintf(other.ingress, sizeof(other.ingress), "%s", planner->ordered->spec->ingress);
+    TEXT_COPY(other.ingress, planner->ordered->spec->ingress);
     demand_read(planner->node, &other, &demand);
     bool is_taken = demand_is_valid(&demand);
     for (size_t i = 0; i < json_array_size(planner->demand.hosts) && is_taken; i++) {

@@ -55,7 +55,7 @@ static bool charge(struct planner *planner, const struct budget *budget)
             bucket.full_wall_ms = stored.value->full_wall_ms;
             bucket.previous_limit = stored.value->limit;
         } else if (stored.value->full_wall_ms <= now_wall_ms) {
-            (void)json_object_set_new(changes, stored.key, json_null());
+            json_object_set_new(changes, stored.key, json_null());
         }
     }
     wall_ms_t until_wall_ms = bucket_take(&bucket, now_wall_ms);
@@ -63,9 +63,9 @@ static bool charge(struct planner *planner, const struct budget *budget)
         report_spent(planner, budget, until_wall_ms);
         return false;
     }
-    (void)json_object_set_new(changes, namespace_name,
-                              json_pack("{s:I, s:I}", "full", (json_int_t)bucket.full_wall_ms,
-                                        "limit", (json_int_t)bucket.limit));
+    json_object_set_new(changes, namespace_name,
+                        json_pack("{s:I, s:I}", "full", (json_int_t)bucket.full_wall_ms, "limit",
+                                  (json_int_t)bucket.limit));
     acme_patch(planner->account.json, json_pack("{s:{s:O}}", "status", budget->field, changes));
     return true;
 }
@@ -111,7 +111,7 @@ static void record_intent(struct planner *planner)
     if (is_retry(planner))
         acme_patch(status, json_pack("{s:I, s:s}", "failures", (json_int_t)old->failures, "message",
                                      old->message));
-    (void)json_object_set_new(order, "status", status);
+    json_object_set_new(order, "status", status);
     order_set_time(status, "nextAttempt", planner->node->view->now.wall_ms + PLACE_MS);
     write_with_key(planner->plan, order);
     planner->plan->progress = ACME_RECORDED;

@@ -70,7 +70,7 @@ int records_authorize(const struct services *services, const char *namespace_nam
             return fail_without_grant(domain, host, error);
         if (host[0] == '*' && check_wildcard(services, namespace_name, dns01, host, error) < 0)
             return -1;
-        (void)json_array_append(granted, item);
+        json_array_append(granted, item);
     }
     if (json_array_size(granted) > 0)
         *ret_dns01 = json_pack("{s:O}", "hosts", granted);
@@ -88,7 +88,7 @@ static int change_record(const struct acme_step *step, const struct acme_transpo
     buf_printf(&name, "_acme-challenge.%s", host + (host[0] == '*' ? strlen("*.") : 0));
     const struct acme_record change = {buf_text(&name), record->key_authorization, adds};
     if (step->provider == NULL)
-        (void)error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
+        error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
     else if (transport->change_record(transport->context, step->provider, &change, error) == 0)
         return 0;
     error->code = ERROR_UNAVAILABLE; /* The order is still good. */
@@ -106,8 +106,8 @@ int records_publish(const struct acme_step *step, const struct acme_transport *t
         json_t *next = slice_parse(record->json);
         if (result == 0 && strcmp(record->state, RECORD_WANTED) == 0 &&
             (result = change_record(step, transport, record, error)) == 0)
-            (void)json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
-        (void)json_array_append_new(records, next);
+            json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
+        json_array_append_new(records, next);
     }
     acme_patch(step->object, json_pack("{s:{s:o}}", "status", "records", records));
     return result;
@@ -120,6 +120,6 @@ void records_withdraw(const struct acme_step *step, const struct acme_transport 
     struct error error = ERROR_INIT;
     KUBE_FOREACH (record, order->status->records)
         if (change_record(step, transport, record, &error) < 0)
-            (void)json_object_set_new(status, "warning", acme_message(&error));
+            json_object_set_new(status, "warning", acme_message(&error));
     acme_patch(step->object, json_pack("{s:o}", "status", status));
 }

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/backoff.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/units/timestamp.h"
 
 static uint64_t lifetime_of(struct validity validity)
@@ -57,8 +58,7 @@ static bool parse_http_date(const char *text, wall_ms_t *ret_wall_ms)
         return false;
     while (month < 12 && strncmp(text + 8, &months[3 * month], 3) != 0)
         month++;
-    (void)snprintf(timestamp, sizeof(timestamp), "%.4s-%02u-%.2s%c%.8sZ", text + 12, month + 1,
-                   text + 5, 'T', text + 17);
+    TEXT_FORMAT(timestamp, "%.4s-%02u-%.2s%c%.8sZ", text + 12, month + 1, text + 5, 'T', text + 17);
     return timestamp_parse(timestamp, ret_wall_ms);
 }
 

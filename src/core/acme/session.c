@@ -57,7 +57,7 @@ static json_t *parse_object(const struct session *session, const char *url, stru
     if (json_is_object(object))
         return object;
     json_decref(object);
-    (void)error_set(error, ERROR_CORRUPT, "the response of %.200s is not a JSON object", url);
+    error_set(error, ERROR_CORRUPT, "the response of %.200s is not a JSON object", url);
     return NULL;
 }
 
@@ -131,9 +131,9 @@ static int append_jws(const struct session *session, const char *url, const json
     json_auto_t *fields = json_pack("{s:s, s:s, s:s}", "alg", "ES256", "nonce",
                                     buf_text(&session->nonce), "url", url);
     if (session->account_url.size_bytes > 0)
-        (void)json_object_set_new(fields, "kid", json_string(buf_text(&session->account_url)));
+        json_object_set_new(fields, "kid", json_string(buf_text(&session->account_url)));
     else
-        (void)json_object_set_new(fields, "jwk", json_loads(buf_text(&session->jwk), 0, NULL));
+        json_object_set_new(fields, "jwk", json_loads(buf_text(&session->jwk), 0, NULL));
     append_encoded(fields, &header);
     if (payload != NULL)
         append_encoded(payload, &content);

@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "store/count.h"
 
 #define TICK_MS 1000
@@ -103,7 +104,7 @@ static void note_receiver(struct alerts *alerts, const struct store_object *obje
     receiver->id = receiver_id(object);
     receiver->exists = true;
     if (receiver->version != object->version.hlc) { /* The URL may have been corrected. */
-        (void)snprintf(receiver->key, sizeof(receiver->key), "%s", object->key);
+        TEXT_COPY(receiver->key, object->key);
         receiver->version = object->version.hlc;
         receiver->format = alerts_format_of(object->body);
         receiver->failures_count = 0;
@@ -195,7 +196,6 @@ static void on_written(void *user, struct instant now, enum error_code code, con
                        struct effects *effects)
 {
     struct receiver *receiver = user;
-    (void)message, (void)effects;
     release(receiver, now);
     if (code == ERROR_NONE)
         return;
@@ -206,7 +206,7 @@ static void on_written(void *user, struct instant now, enum error_code code, con
 static void on_cleaned(void *user, struct instant now, enum error_code code, const char *message,
                        struct effects *effects)
 {
-    (void)now, (void)code, (void)message, (void)effects; /* The next cleanup retries a failure. */
+    /* The next cleanup retries a failure. */
     ((struct alerts *)user)->is_cleaning = false;
 }
 

@@ -22,14 +22,13 @@ uint64_t receiver_id(const struct store_object *receiver)
 
 static const char *prefix_of(uint64_t receiver, char text[static ALERTS_KEY_BYTES])
 {
-    (void)snprintf(text, ALERTS_KEY_BYTES, JOURNAL_PREFIX "%016" PRIx64 ".", receiver);
+    snprintf(text, ALERTS_KEY_BYTES, JOURNAL_PREFIX "%016" PRIx64 ".", receiver);
     return text;
 }
 
 const char *journal_key(uint64_t receiver, uint64_t node, char text[static ALERTS_KEY_BYTES])
 {
-    (void)snprintf(text, ALERTS_KEY_BYTES, JOURNAL_PREFIX "%016" PRIx64 ".%016" PRIx64, receiver,
-                   node);
+    snprintf(text, ALERTS_KEY_BYTES, JOURNAL_PREFIX "%016" PRIx64 ".%016" PRIx64, receiver, node);
     return text;
 }
 
@@ -80,7 +79,7 @@ static uint64_t mark_of(const json_t *marks, const char *writer)
 static void raise_mark(json_t *marks, const char *writer, uint64_t hlc)
 {
     if (hlc > mark_of(marks, writer))
-        (void)json_object_set_new(marks, writer, json_sprintf("%016" PRIx64, hlc));
+        json_object_set_new(marks, writer, json_sprintf("%016" PRIx64, hlc));
 }
 
 /* Returns the newest superseded version of each writer's journal. */
@@ -186,7 +185,7 @@ void journal_write(struct outbox *outbox, struct buf *body)
     json_t *alerts = json_array();
     OUTBOX_FOREACH (alert, outbox) {
         const struct alert_text *text = &alert->text;
-        (void)json_array_append_new(
+        json_array_append_new(
             alerts,
             json_pack("{s:b, s:I, s:i, s:s, s:i, s:s, s:s, s:s, s:s, s:b, s:I, s:s}", "endSent",
                       (int)alert->is_end_sent, "ended", (json_int_t)alert->ended_wall_ms, "flaps",

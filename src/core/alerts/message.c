@@ -23,7 +23,6 @@ static json_t *generic_item(const struct message *message, const struct alert *a
                              event == ALERT_END ? "resolved" : "firing", "severity", text->severity,
                              "reason", text->reason, "namespace", text->namespace_name, "summary",
                              text->summary, "hint", text->hint);
-    (void)message;
     field_set_time(item, "startsAt", alert->started_wall_ms);
     field_set_time(item, "endsAt", event == ALERT_END ? alert->ended_wall_ms : 0);
     return item;
@@ -55,7 +54,6 @@ static json_t *slack_item(const struct message *message, const struct alert *ale
 {
     const struct alert_text *text = &alert->text;
     buf_auto_t line = BUF_INIT;
-    (void)message;
     buf_printf(&line, "*%s* `",
                event == ALERT_END                       ? "Resolved"
                : strcmp(text->severity, "warning") == 0 ? "Warning"
@@ -128,8 +126,7 @@ void message_add(struct message *message, const struct alert *alert, enum alert_
 {
     if (message->items == NULL)
         message->items = json_array();
-    (void)json_array_append_new(message->items,
-                                formats[message->format].item(message, alert, event));
+    json_array_append_new(message->items, formats[message->format].item(message, alert, event));
 }
 
 void message_finish(struct message *message, struct buf *body)

@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 
 #define NAMESPACE_ALERTS_MAX 5
@@ -67,7 +68,7 @@ bool outbox_set_error(struct outbox *outbox, const char *error)
 {
     struct bytes kept = utf8_prefix(error, sizeof(outbox->error) - 1);
     bool is_new = !bytes_equal_string(kept, outbox->error);
-    (void)snprintf(outbox->error, sizeof(outbox->error), "%.*s", (int)kept.size_bytes, error);
+    TEXT_FORMAT(outbox->error, "%.*s", (int)kept.size_bytes, error);
     return is_new;
 }
 
@@ -122,7 +123,7 @@ static bool is_overflow(const struct alert_text *text)
 static void increment(json_t *counts, const char *key)
 {
     json_int_t count = json_integer_value(json_object_get(counts, key)) + 1;
-    (void)json_object_set_new(counts, key, json_integer(count));
+    json_object_set_new(counts, key, json_integer(count));
 }
 
 static void charge(struct update *update, const struct alert_text *text)
@@ -148,14 +149,13 @@ static bool fits_group(const struct update *update, const struct alert_text *tex
 static void overflow(struct update *update, const struct alert_text *text)
 {
     char key[ALERTS_KEY_BYTES];
-    (void)snprintf(key, sizeof(key), "%s/%s/" OVERFLOW_REASON,
-                   is_of_tenant(text) ? "namespace" : "cluster", group_of(text));
+    TEXT_FORMAT(key, "%s/%s/" OVERFLOW_REASON, is_of_tenant(text) ? "namespace" : "cluster",
+                group_of(text));
     struct overflow *entry = find_overflow(update, key);
     bool has_place = entry != NULL || outbox_find(update->outbox, key) != NULL;
     bool is_own = has_place || fits_pool(update, text);
     if (!is_own) {
-        (void)snprintf(key, sizeof(key), "cluster/%s" OVERFLOW_REASON,
-                       is_of_tenant(text) ? "namespaces/" : "");
+        TEXT_FORMAT(key, "cluster/%s" OVERFLOW_REASON, is_of_tenant(text) ? "namespaces/" : "");
         entry = find_overflow(update, key);
     } else if (!has_place) {
         update->pool_counts[is_of_tenant(text)]++;

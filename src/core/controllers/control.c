@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "lifecycle/lease_stops.h"
 #include "lifecycle/lifecycle.h"
@@ -37,8 +38,8 @@ struct control *control_new(const struct control_config *config)
     prng_seed(&control->prng, config->seed);
     place_allocator_init(&control->allocator, &config->capacity);
     control->allocator.forbidden = config->forbidden;
-    (void)snprintf(control->allocator.userns_problem, sizeof(control->allocator.userns_problem),
-                   "%s", config->userns_problem != NULL ? config->userns_problem : "");
+    TEXT_COPY(control->allocator.userns_problem,
+              config->userns_problem != NULL ? config->userns_problem : "");
     control->config.userns_problem = NULL;
     control->queue = place_queue_new();
     control->queue_due_boot_ms = control->balance.due_boot_ms = BOOT_MS_NEVER;

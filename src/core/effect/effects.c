@@ -65,7 +65,7 @@ __attribute__((format(printf, 2, 0))) static struct bytes
 copy_format(struct effects *effects, const char *format, va_list arguments)
 {
     char text[TEXT_BYTES_MAX];
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     return copy_text(effects, text);
 }
 

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/custom/object.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
@@ -71,7 +72,7 @@ static void enqueue(void *context, const char *key)
 {
     struct gateways *gateways = context;
     if (gateways->is_writer && model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT)
-        (void)json_object_set_new_nocheck(gateways->queue, key, json_true());
+        json_object_set_new_nocheck(gateways->queue, key, json_true());
 }
 
 void gateways_object_changed(struct gateways *gateways, const struct store *store, const char *key,
@@ -114,8 +115,7 @@ static bool is_first_in_order(const struct gateways *gateways, const struct cont
 static void add_address(json_t *addresses, const char *ip)
 {
     if (json_array_size(addresses) < ADDRESSES_MAX)
-        (void)json_array_append_new(addresses,
-                                    json_pack("{s:s, s:s}", "type", "IPAddress", "value", ip));
+        json_array_append_new(addresses, json_pack("{s:s, s:s}", "type", "IPAddress", "value", ip));
 }
 
 /* Finds the addresses of the Ingresses. If they have changed, all objects are checked. */
@@ -231,7 +231,7 @@ static void check_object(struct status_run *run, const char *key, struct status_
     MEM_AUTO char *body = status != NULL ? dump_status(object, stored, status, &size_bytes) : NULL;
     if (body == NULL || size_bytes > MODEL_STATUS_BYTES_MAX)
         return;
-    (void)snprintf(write->key, sizeof(write->key), "%s", key);
+    TEXT_COPY(write->key, key);
     output->submit(output->context,
                    &(struct control_request){.verb = CONTROL_APPLY,
                                              .key = status_key,
@@ -253,9 +253,8 @@ static bool check_queued(struct status_run *run, const struct control_output *ou
         char key[MODEL_KEY_TEXT_BYTES_MAX];
         if (run->spent_bytes >= RUN_BYTES_MAX)
             return true;
-        (void)snprintf(key, sizeof(key), "%s",
-                       json_object_iter_key(json_object_iter(gateways->queue)));
-        (void)json_object_del(gateways->queue, key);
+        TEXT_COPY(key, json_object_iter_key(json_object_iter(gateways->queue)));
+        json_object_del(gateways->queue, key);
         run->spent_bytes += OBJECT_BYTES;
         store_enter(run->view->store, key);
         if (find_write(gateways, key) == NULL)
@@ -274,7 +273,7 @@ void gateways_run(struct gateways *gateways, const struct control_view *view,
     gateways->due_boot_ms = gateways->is_writer ? now_boot_ms : BOOT_MS_NEVER;
     if (!gateways->is_writer) {
         gateways->revision = 0;
-        (void)json_object_clear(gateways->queue);
+        json_object_clear(gateways->queue);
         return;
     }
     if (gateways->queue == NULL)

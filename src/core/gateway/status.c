@@ -26,8 +26,8 @@ static struct conditions conditions_of(const struct gateway_status_input *input,
     struct conditions conditions = {input, json_object_get(old, "conditions"), json_array()};
     JSON_ARRAY_FOREACH (condition, conditions.old)
         if (strchr(field_text(condition, "type"), '/') != NULL)
-            (void)json_array_append(conditions.list, condition);
-    (void)json_object_set_new(status, "conditions", conditions.list);
+            json_array_append(conditions.list, condition);
+    json_object_set_new(status, "conditions", conditions.list);
     return conditions;
 }
 
@@ -46,7 +46,7 @@ static void put_condition(const struct conditions *conditions, const char *type,
         json_object_set(condition, "lastTransitionTime",
                         json_object_get(old, "lastTransitionTime")) < 0)
         field_set_time(condition, "lastTransitionTime", conditions->input->now_wall_ms);
-    (void)json_array_append_new(conditions->list, condition);
+    json_array_append_new(conditions->list, condition);
 }
 
 /* Adds a condition that is true unless there is a problem. Its reason is then its type. */
@@ -101,8 +101,8 @@ static void put_class(const struct gateway_status_input *input, json_t *status)
     json_t *list = json_array();
     put_outcome(&conditions, "Accepted", input->report->accepted);
     for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++)
-        (void)json_array_append_new(list, json_pack("{s:s}", "name", features[i]));
-    (void)json_object_set_new(status, "supportedFeatures", list);
+        json_array_append_new(list, json_pack("{s:s}", "name", features[i]));
+    json_object_set_new(status, "supportedFeatures", list);
 }
 
 static json_t *supported_kinds(const struct model_gateway_listener *listener)
@@ -111,8 +111,7 @@ static json_t *supported_kinds(const struct model_gateway_listener *listener)
     json_t *list = json_array();
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
         if (listener->takes[kinds[i]])
-            (void)json_array_append_new(list,
-                                        json_pack("{s:s, s:s}", "group", MODEL_GATEWAY_GROUP,
+            json_array_append_new(list, json_pack("{s:s, s:s}", "group", MODEL_GATEWAY_GROUP,
                                                   "kind", model_gateway_kinds[kinds[i]].info.name));
     return list;
 }
@@ -157,7 +156,7 @@ static struct model_gateway_problem put_listener(const struct gateway_status_inp
                 first_of(certificate, spec->names_invalid_kind ? invalid_kind : none));
     if (listener->conflict.reason != NULL)
         put_condition(&conditions, "Conflicted", true, listener->conflict);
-    (void)json_array_append_new(list, status);
+    json_array_append_new(list, status);
     return programmed;
 }
 
@@ -184,14 +183,14 @@ static void put_gateway(const struct gateway_status_input *input, json_t *status
         put_condition(&conditions, "Accepted", accepted_count > 0, invalid_listeners);
     put_outcome(&conditions, "Programmed",
                 first_of(report->accepted.reason == NULL ? report->address : none, programmed));
-    (void)json_object_set_new(status, "listeners", listeners);
+    json_object_set_new(status, "listeners", listeners);
     if (report->ip != 0)
-        (void)json_object_set_new(status, "addresses",
-                                  json_pack("[{s:s, s:s}]", "type", "IPAddress", "value",
-                                            model_ipv4_format(report->ip, text)));
+        json_object_set_new(status, "addresses",
+                            json_pack("[{s:s, s:s}]", "type", "IPAddress", "value",
+                                      model_ipv4_format(report->ip, text)));
     else if (report->accepted.reason == NULL && report->address.reason == NULL &&
              accepted_count > 0)
-        (void)json_object_set(status, "addresses", input->addresses);
+        json_object_set(status, "addresses", input->addresses);
 }
 
 /* ---- Routes */
@@ -202,11 +201,11 @@ static json_t *parent_ref_json(const struct model_gateway_object *route,
     json_t *json =
         json_pack("{s:s, s:s, s:s}", "group", ref->group, "kind", ref->kind, "name", ref->name);
     if (ref->namespace_name != route->namespace_name) /* It is not the default. */
-        (void)json_object_set_new(json, "namespace", json_string(ref->namespace_name));
+        json_object_set_new(json, "namespace", json_string(ref->namespace_name));
     if (ref->section[0] != '\0')
-        (void)json_object_set_new(json, "sectionName", json_string(ref->section));
+        json_object_set_new(json, "sectionName", json_string(ref->section));
     if (ref->port != 0)
-        (void)json_object_set_new(json, "port", json_integer(ref->port));
+        json_object_set_new(json, "port", json_integer(ref->port));
     return json;
 }
 
@@ -266,14 +265,14 @@ static void put_route(const struct gateway_status_input *input, json_t *status)
     size_t next = 0;
     for (size_t i = 0; i < input->report->spec.parents_count; i++)
         if (input->report->parents[i].is_own)
-            (void)json_array_append_new(own, parent_status(input, i));
+            json_array_append_new(own, parent_status(input, i));
     JSON_ARRAY_FOREACH (parent, json_object_get(input->old, "parents"))
         if (!is_own_parent(parent) || next < json_array_size(own))
-            (void)json_array_append(parents,
-                                    is_own_parent(parent) ? json_array_get(own, next++) : parent);
+            json_array_append(parents,
+                              is_own_parent(parent) ? json_array_get(own, next++) : parent);
     while (next < json_array_size(own) && json_array_size(parents) < STATUS_PARENTS_MAX)
-        (void)json_array_append(parents, json_array_get(own, next++));
-    (void)json_object_set_new(status, "parents", parents);
+        json_array_append(parents, json_array_get(own, next++));
+    json_object_set_new(status, "parents", parents);
 }
 
 json_t *gateway_status_next(const struct gateway_status_input *input)

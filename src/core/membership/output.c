@@ -46,7 +46,7 @@ void output_trace(struct member_output *output, enum member_output_kind kind, ui
     char text[TEXT_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     struct member_output_item *item = output_add(output, kind, node);
     item->text = arena_copy(&output->arena, text, strlen(text));

@@ -32,7 +32,6 @@ void verify_open(struct member_table *table, uint32_t slot, struct member_output
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_VERIFY);
     inquiry->suspected_ms = table->now_ms;
     table->stats.verifications++;
-    (void)output;
 }
 
 static void verify_verdict(struct member_table *table, struct inquiry *inquiry,

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "shortage.h"
 
@@ -52,8 +53,8 @@ static size_t ensure_device(struct place_allocator *allocator, const char *name)
     while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
         at++;
     if (at == allocator->devices_count && at < PLACE_DEVICES_MAX)
-        (void)snprintf(allocator->devices[allocator->devices_count++].name, PLACE_DEVICE_NAME_MAX,
-                       "%s", name);
+        snprintf(allocator->devices[allocator->devices_count++].name, PLACE_DEVICE_NAME_MAX, "%s",
+                 name);
     return at;
 }
 
@@ -65,8 +66,8 @@ void place_allocator_set_devices(struct place_allocator *allocator,
         allocator->devices[i].capacity = 0;
     for (size_t i = 0; i < capacity->devices_count; i++) {
         char name[PLACE_DEVICE_NAME_MAX];
-        (void)snprintf(name, sizeof(name), "%.*s", (int)capacity->devices[i].name.size_bytes,
-                       (const char *)capacity->devices[i].name.data);
+        TEXT_FORMAT(name, "%.*s", (int)capacity->devices[i].name.size_bytes,
+                    (const char *)capacity->devices[i].name.data);
         const size_t at = ensure_device(allocator, name);
         if (at < PLACE_DEVICES_MAX)
             allocator->devices[at].capacity = capacity->devices[i].count;
@@ -133,8 +134,8 @@ static bool ports_taken(const struct place_allocator *allocator,
         for (size_t i = 0; i < entry->host_ports_count; i++)
             for (size_t j = 0; j < workload->host_ports_count; j++)
                 if (model_host_port_conflicts(&entry->host_ports[i], &workload->host_ports[j])) {
-                    (void)snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use",
-                                   workload->host_ports[j].port);
+                    snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use",
+                             workload->host_ports[j].port);
                     return true;
                 }
     }
@@ -149,13 +150,13 @@ bool place_allocator_fits(const struct place_allocator *allocator,
     const struct wire_resources *capacity = &allocator->capacity;
     model_privileges_t rejected = workload->privileges & allocator->forbidden;
     if (rejected != 0) {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "the node forbids %s (agent --forbid)",
-                       model_privilege_name(rejected));
+        snprintf(reason, PLACE_REASON_BYTES, "the node forbids %s (agent --forbid)",
+                 model_privilege_name(rejected));
         return false;
     }
     if (workload->user_namespace && allocator->userns_problem[0] != '\0') {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "cannot use hostUsers: false: %.130s",
-                       allocator->userns_problem);
+        snprintf(reason, PLACE_REASON_BYTES, "cannot use hostUsers: false: %.130s",
+                 allocator->userns_problem);
         return false;
     }
     if (is_short_of("pods", AMOUNT_COUNT, 1, allocator->pods, capacity->pods, reason) ||

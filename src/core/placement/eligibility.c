@@ -275,7 +275,7 @@ enum place_verdict place_explain(const struct model_workload *workload,
                                  char reason[static PLACE_REASON_BYTES])
 {
     enum place_verdict verdict = place_eligible(workload, member);
-    (void)snprintf(reason, PLACE_REASON_BYTES, "%s", verdict_text(verdict));
+    snprintf(reason, PLACE_REASON_BYTES, "%s", verdict_text(verdict));
     if (verdict == PLACE_TOO_SMALL)
         (void)is_too_small(&workload->requests, &member->capacity, reason);
     return verdict;

@@ -18,7 +18,7 @@ static void format(enum amount_unit unit, uint64_t value, bool exact,
     else if (unit == AMOUNT_BYTES && !exact)
         (void)model_amount_bytes(value, text);
     else
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
 }
 
 bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested, uint64_t used,
@@ -46,12 +46,12 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
     format(unit, free, exact, free_text);
     format(unit, capacity, exact, capacity_text);
     if (requested > capacity)
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, the node has %s", resource,
-                       requested_text, capacity_text);
+        snprintf(reason, PLACE_REASON_BYTES,
+                 PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, the node has %s", resource,
+                 requested_text, capacity_text);
     else
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, %s of %s free", resource,
-                       requested_text, free_text, capacity_text);
+        snprintf(reason, PLACE_REASON_BYTES,
+                 PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, %s of %s free", resource,
+                 requested_text, free_text, capacity_text);
     return true;
 }

@@ -151,20 +151,19 @@ void place_rule_explain(const struct model_pod_rule *rule, const struct place_to
                         size_t node, char reason[static PLACE_REASON_BYTES])
 {
     if (rule->kind == MODEL_RULE_ANTI_AFFINITY)
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "podAntiAffinity: a conflicting pod has the same %s", rule->topology_key);
+        snprintf(reason, PLACE_REASON_BYTES, "podAntiAffinity: a conflicting pod has the same %s",
+                 rule->topology_key);
     else if (topology->domains[node] == PLACE_NO_DOMAIN)
-        (void)snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",
-                       rule->topology_key,
-                       rule->kind == MODEL_RULE_AFFINITY ? "podAffinity"
-                                                         : "topologySpreadConstraints");
+        snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",
+                 rule->topology_key,
+                 rule->kind == MODEL_RULE_AFFINITY ? "podAffinity" : "topologySpreadConstraints");
     else if (rule->kind == MODEL_RULE_AFFINITY)
-        (void)snprintf(reason, PLACE_REASON_BYTES, "podAffinity: no matching pod has the same %s",
-                       rule->topology_key);
+        snprintf(reason, PLACE_REASON_BYTES, "podAffinity: no matching pod has the same %s",
+                 rule->topology_key);
     else
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "topologySpreadConstraints: the node's %s has enough pods (maxSkew %u)",
-                       rule->topology_key, rule->skew_max);
+        snprintf(reason, PLACE_REASON_BYTES,
+                 "topologySpreadConstraints: the node's %s has enough pods (maxSkew %u)",
+                 rule->topology_key, rule->skew_max);
 }
 
 int64_t place_rule_points(const struct model_pod_rule *rule, const struct place_topology *topology,

@@ -38,17 +38,15 @@ static void put_unavailable(const struct registers *registers, const struct oper
                             ? "the change may still have been applied, so check before you retry"
                             : "nothing was changed";
     if (roster->epoch == 0)
-        (void)snprintf(text, TEXT_BYTES,
-                       "this node does not know the lease voters yet; try again in a moment");
+        snprintf(text, TEXT_BYTES,
+                 "this node does not know the lease voters yet; try again in a moment");
     else if (roster->voters_count == 1 && roster->next_count == 0)
-        (void)snprintf(
-            text, TEXT_BYTES, "node %016llx, the only lease voter, is not responding; %s. %s",
-            (unsigned long long)roster->voters[0], after, single_voter_advice(registers));
+        snprintf(text, TEXT_BYTES, "node %016llx, the only lease voter, is not responding; %s. %s",
+                 (unsigned long long)roster->voters[0], after, single_voter_advice(registers));
     else if (operation->responses_max > roster->voters_count / 2 && roster->next_count == 0)
-        (void)snprintf(text, TEXT_BYTES, "a concurrent change or a slow voter got in the way; %s",
-                       after);
+        snprintf(text, TEXT_BYTES, "a concurrent change or a slow voter got in the way; %s", after);
     else
-        (void)snprintf(
+        snprintf(
             text, TEXT_BYTES, "%u of %zu voters responded, but a majority of %zu is required%s; %s",
             operation->responses_max, operation->quorum.targets_count, roster->voters_count / 2 + 1,
             roster->next_count > 0 ? " among both the old and the new voters" : "", after);
@@ -58,29 +56,28 @@ static void put_conflict(const struct operation *operation, const struct wire_re
                          uint64_t age_ms, char *text)
 {
     if (operation->verb == REGISTER_EXTEND) {
-        (void)snprintf(text, TEXT_BYTES, "the lease must be renewed with a write");
+        snprintf(text, TEXT_BYTES, "the lease must be renewed with a write");
     } else if (value == NULL) {
-        (void)snprintf(text, TEXT_BYTES, "%s not found",
-                       operation->verb == REGISTER_WRITE ? "register" : "lease");
+        snprintf(text, TEXT_BYTES, "%s not found",
+                 operation->verb == REGISTER_WRITE ? "register" : "lease");
     } else if (operation->check_sequence && operation->sequence != value->sequence) {
-        (void)snprintf(text, TEXT_BYTES, "it has been modified: its version is %llu, not %llu",
-                       (unsigned long long)value->sequence,
-                       (unsigned long long)operation->sequence);
+        snprintf(text, TEXT_BYTES, "it has been modified: its version is %llu, not %llu",
+                 (unsigned long long)value->sequence, (unsigned long long)operation->sequence);
     } else if (age_ms < operation->age_ms_min) {
-        (void)snprintf(text, TEXT_BYTES, "it was written or extended too recently");
+        snprintf(text, TEXT_BYTES, "it was written or extended too recently");
     } else if (!value->has_lease) {
-        (void)snprintf(text, TEXT_BYTES, "the register is not a lease");
+        snprintf(text, TEXT_BYTES, "the register is not a lease");
     } else if (operation->verb == REGISTER_WRITE) {
-        (void)snprintf(text, TEXT_BYTES, "the register is a lease");
+        snprintf(text, TEXT_BYTES, "the register is a lease");
     } else if (operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_REPLACE) {
         uint64_t expired_ms = lease_expired_ms(value->lease.duration_ms);
-        (void)snprintf(text, TEXT_BYTES, "held by %.*s for at most another %llu ms",
-                       (int)value->lease.holder.size_bytes, (const char *)value->lease.holder.data,
-                       (unsigned long long)(expired_ms > age_ms ? expired_ms - age_ms : 0));
+        snprintf(text, TEXT_BYTES, "held by %.*s for at most another %llu ms",
+                 (int)value->lease.holder.size_bytes, (const char *)value->lease.holder.data,
+                 (unsigned long long)(expired_ms > age_ms ? expired_ms - age_ms : 0));
     } else {
-        (void)snprintf(text, TEXT_BYTES, "token %llu is not the lease's current token (%llu%s)",
-                       (unsigned long long)operation->token, (unsigned long long)value->lease.token,
-                       value->lease.released ? ", released" : "");
+        snprintf(text, TEXT_BYTES, "token %llu is not the lease's current token (%llu%s)",
+                 (unsigned long long)operation->token, (unsigned long long)value->lease.token,
+                 value->lease.released ? ", released" : "");
     }
 }
 
@@ -98,12 +95,12 @@ static void put_text(const struct registers *registers, const struct operation *
         put_unavailable(registers, operation, text);
         return;
     case REGISTER_LIMIT:
-        (void)snprintf(text, TEXT_BYTES, "%s",
-                       register_pool_of(operation->key) == REGISTER_POOL_LEASES
-                           ? "the cluster's limit of Leases, or this namespace's share of it, is "
-                             "reached; delete unused Leases"
-                           : "the cluster's limit of volume bindings and workload leases, or this "
-                             "namespace's share of it, is reached");
+        snprintf(text, TEXT_BYTES, "%s",
+                 register_pool_of(operation->key) == REGISTER_POOL_LEASES
+                     ? "the cluster's limit of Leases, or this namespace's share of it, is "
+                       "reached; delete unused Leases"
+                     : "the cluster's limit of volume bindings and workload leases, or this "
+                       "namespace's share of it, is reached");
         return;
     case REGISTER_INVALID:
         break;

@@ -316,8 +316,8 @@ static void grant_to_gateways(struct services *services, struct entry *const *en
             is_taken = entries[j]->spec.floating_ip == ip &&
                        services_pools_permit(services, entries[j]->namespace_name, ip);
         if (!is_taken)
-            (void)snprintf(find_or_add(services, ip)->gateway, MODEL_KEY_TEXT_BYTES_MAX, "%s",
-                           record->key);
+            snprintf(find_or_add(services, ip)->gateway, MODEL_KEY_TEXT_BYTES_MAX, "%s",
+                     record->key);
     }
     services->references_stale |= table->gateway_records_count > 0;
 }

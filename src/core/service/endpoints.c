@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "services_internal.h"
 #include "store/loops.h"
 
@@ -80,8 +81,8 @@ static const char *text_of(struct gathering *gathering, struct bytes text)
 static const uint8_t *object_uid_of(const struct wire_assignment *assignment)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
-                   (const char *)assignment->workload_key.data);
+    TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
+                (const char *)assignment->workload_key.data);
     const struct model_kind_info *kind = model_key_kind(key);
     if (assignment->separate_uid.size_bytes == sizeof(assignment->pod_uid))
         return assignment->separate_uid.data;
@@ -96,8 +97,7 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
         return "";
     const char *hostname = pod_template->spec.hostname;
     if (hostname[0] == '\0' && pod_template->spec.host_prefix[0] != '\0') {
-        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, pod_template->spec.host_prefix,
-                       ordinal);
+        TEXT_FORMAT(numbered, "%s-%" PRIu32, pod_template->spec.host_prefix, ordinal);
         hostname = numbered;
     }
     return hostname[0] == '\0' ? pod_name : text_of(gathering, bytes_of_string(hostname));

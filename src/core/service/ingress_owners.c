@@ -265,7 +265,6 @@ void services_each_ingress_problem(const struct services *services, const char *
 static void hash_problem(void *context, const char *reason, const char *message)
 {
     uint64_t *hash = context;
-    (void)reason;
     *hash = hash64(message, strlen(message), *hash);
 }
 

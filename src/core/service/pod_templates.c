@@ -5,6 +5,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "services_internal.h"
@@ -53,7 +54,7 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
     const struct model_pairs *selector = &entry->spec.selector;
     char index[12] = "";
     if (pod_template->spec.index_label != NULL)
-        (void)snprintf(index, sizeof(index), "%u", assignment->slot.ordinal);
+        TEXT_FORMAT(index, "%u", assignment->slot.ordinal);
     for (size_t i = 0; i < selector->count; i++) {
         const struct model_pair *pair = &selector->items[i];
         if (is_label(pod_template->spec.name_label, pair->key) &&

@@ -13,7 +13,7 @@
 static const char *port_key(enum model_protocol protocol, uint16_t port,
                             char key[static PORT_KEY_BYTES])
 {
-    (void)snprintf(key, PORT_KEY_BYTES, "%u/%u", port, (unsigned)protocol);
+    snprintf(key, PORT_KEY_BYTES, "%u/%u", port, (unsigned)protocol);
     return key;
 }
 
@@ -28,11 +28,9 @@ static json_t *requested_ports(struct bytes body)
     for (size_t i = 0; i < spec.ports_count; i++) {
         const struct model_service_port *port = &spec.ports[i];
         if (port->node_port != 0)
-            (void)json_object_set_new(ports, port_key(port->protocol, port->node_port, key),
-                                      json_true());
+            json_object_set_new(ports, port_key(port->protocol, port->node_port, key), json_true());
         if (spec.type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec.floating_ip == 0)
-            (void)json_object_set_new(ports, port_key(port->protocol, port->port, key),
-                                      json_true());
+            json_object_set_new(ports, port_key(port->protocol, port->port, key), json_true());
     }
     model_service_fini(&spec);
     return ports;
@@ -55,10 +53,9 @@ json_t *service_record_requests(struct bytes before, struct bytes after,
     json_object_foreach(ports, key, value)
     {
         if (json_object_get(old_ports, key) != NULL)
-            (void)json_object_set(records, key, json_object_get(old_records, key));
+            json_object_set(records, key, json_object_get(old_records, key));
         else if (wall_ms != 0 || request.is_by_tenant)
-            (void)json_object_set_new(records, key,
-                                      json_pack("[I, b]", wall_ms, request.is_by_tenant));
+            json_object_set_new(records, key, json_pack("[I, b]", wall_ms, request.is_by_tenant));
     }
     return json_object_size(records) > 0 ? json_pack("{s:O}", "ports", records) : NULL;
 }

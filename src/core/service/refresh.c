@@ -185,7 +185,6 @@ struct everyone {
 static bool add_node(void *context, uint64_t node, uint64_t generation)
 {
     struct everyone *everyone = context;
-    (void)generation;
     store_each_workload_of_node(everyone->store, node, add_workload, everyone->services);
     return true;
 }

@@ -54,8 +54,8 @@ static const struct flag *find_flag(enum dockerfile_verb verb, const char *name,
         if (known[i].verb == verb)
             buf_printf(&valid, "%s--%s",
                        valid.size_bytes > 0 ? ", " : "; valid flags: ", known[i].name);
-    (void)error_set(error, ERROR_UNSUPPORTED, "%s --%.60s is not supported%s", verb_name(verb),
-                    name, buf_text(&valid));
+    error_set(error, ERROR_UNSUPPORTED, "%s --%.60s is not supported%s", verb_name(verb), name,
+              buf_text(&valid));
     return NULL;
 }
 

@@ -204,8 +204,8 @@ static const char *copy_hash(struct bytes hash, char ret_hash[static HTPASSWD_HA
                    memchr(hash.data, 0, hash.size_bytes) == NULL;
     ret_hash[0] = '\0';
     if (is_text)
-        (void)snprintf(ret_hash, HTPASSWD_HASH_BYTES_MAX, "%.*s", (int)hash.size_bytes,
-                       (const char *)hash.data);
+        snprintf(ret_hash, HTPASSWD_HASH_BYTES_MAX, "%.*s", (int)hash.size_bytes,
+                 (const char *)hash.data);
     return hash_problem(ret_hash);
 }
 

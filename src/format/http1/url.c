@@ -191,6 +191,6 @@ const char *http_url_authority(const struct http_url *url,
     int size = snprintf(text, HTTP_AUTHORITY_BYTES_MAX, "%s%s%s", brackets ? "[" : "", url->host,
                         brackets ? "]" : "");
     if (url->port != port_of_scheme(url->tls))
-        (void)snprintf(text + size, HTTP_AUTHORITY_BYTES_MAX - (size_t)size, ":%u", url->port);
+        snprintf(text + size, HTTP_AUTHORITY_BYTES_MAX - (size_t)size, ":%u", url->port);
     return text;
 }

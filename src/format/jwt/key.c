@@ -14,6 +14,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define CURVE        "prime256v1"
 #define NUMBER_BYTES 32 /* A coordinate, or half of an ES256 signature. */
@@ -63,7 +64,7 @@ static struct jwt_key *key_new(EVP_PKEY *pair, const char *id)
     jwt_key_describe(key, &jwk);
     ASSERT(SHA256(jwk.data, jwk.size_bytes, digest) != NULL);
     base64url_encode((struct bytes){digest, sizeof(digest)}, &thumbprint);
-    (void)snprintf(key->id, sizeof(key->id), "%s", id[0] != '\0' ? id : buf_text(&thumbprint));
+    TEXT_COPY(key->id, id[0] != '\0' ? id : buf_text(&thumbprint));
     return key;
 }
 
@@ -206,8 +207,8 @@ json_t *jwt_keys_publish(const struct jwt_keys *keys)
         jwt_key_describe(key, &text);
         json_t *jwk = json_pack("{s:s, s:s, s:s}", "use", "sig", "kid", key->id, "alg",
                                 jwt_key_algorithm(key));
-        (void)json_object_update_new(jwk, json_loads(buf_text(&text), 0, NULL));
-        (void)json_array_append_new(list, jwk);
+        json_object_update_new(jwk, json_loads(buf_text(&text), 0, NULL));
+        json_array_append_new(list, jwk);
     }
     return json_pack("{s:o}", "keys", list);
 }

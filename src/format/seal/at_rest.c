@@ -15,8 +15,8 @@ _Static_assert(SEAL_TEXT_EXTRA_BYTES == NONCE_BYTES + TAG_BYTES, "layout");
 void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *domain,
                       uint8_t ret_key[static SEAL_TEXT_KEY_BYTES])
 {
-    (void)crypto_generichash(ret_key, SEAL_TEXT_KEY_BYTES, (const uint8_t *)domain, strlen(domain),
-                             key, SEAL_TEXT_KEY_BYTES);
+    crypto_generichash(ret_key, SEAL_TEXT_KEY_BYTES, (const uint8_t *)domain, strlen(domain), key,
+                       SEAL_TEXT_KEY_BYTES);
 }
 
 /* Hashes `context` and `text` into a nonce. The context's NUL is included, so that the
@@ -27,10 +27,10 @@ static void derive_nonce(const uint8_t *key, const char *context, struct bytes t
     uint8_t nonce_key[SEAL_TEXT_KEY_BYTES];
     crypto_generichash_state state;
     seal_text_derive(key, "shoal text nonce", nonce_key);
-    (void)crypto_generichash_init(&state, nonce_key, sizeof(nonce_key), NONCE_BYTES);
-    (void)crypto_generichash_update(&state, (const uint8_t *)context, strlen(context) + 1);
-    (void)crypto_generichash_update(&state, text.data, text.size_bytes);
-    (void)crypto_generichash_final(&state, ret_nonce, NONCE_BYTES);
+    crypto_generichash_init(&state, nonce_key, sizeof(nonce_key), NONCE_BYTES);
+    crypto_generichash_update(&state, (const uint8_t *)context, strlen(context) + 1);
+    crypto_generichash_update(&state, text.data, text.size_bytes);
+    crypto_generichash_final(&state, ret_nonce, NONCE_BYTES);
     sodium_memzero(nonce_key, sizeof(nonce_key));
     sodium_memzero(&state, sizeof(state));
 }

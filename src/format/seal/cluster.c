@@ -9,7 +9,7 @@
 uint64_t seal_key_fingerprint(const struct seal_key *key)
 {
     uint8_t hash[32];
-    (void)crypto_generichash(hash, sizeof(hash), key->bytes, sizeof(key->bytes), NULL, 0);
+    crypto_generichash(hash, sizeof(hash), key->bytes, sizeof(key->bytes), NULL, 0);
     uint64_t fingerprint = load_be(hash, 8);
     return fingerprint != 0 ? fingerprint : 1;
 }

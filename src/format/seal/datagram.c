@@ -46,20 +46,19 @@ static void introduction_hash(const struct seal_cluster *cluster, const struct s
 {
     static const char label[] = "shoal introduction 2";
     crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, key->bytes, sizeof(key->bytes), INTRODUCTION_HASH_BYTES);
-    (void)crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
-    (void)crypto_generichash_update(&state, cluster->id, SEAL_CLUSTER_ID_BYTES);
-    (void)crypto_generichash_update(&state, header,
-                                    SEAL_DATAGRAM_HEADER_BYTES + SEAL_PUBLIC_KEY_BYTES);
-    (void)crypto_generichash_final(&state, ret_hash, INTRODUCTION_HASH_BYTES);
+    crypto_generichash_init(&state, key->bytes, sizeof(key->bytes), INTRODUCTION_HASH_BYTES);
+    crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
+    crypto_generichash_update(&state, cluster->id, SEAL_CLUSTER_ID_BYTES);
+    crypto_generichash_update(&state, header, SEAL_DATAGRAM_HEADER_BYTES + SEAL_PUBLIC_KEY_BYTES);
+    crypto_generichash_final(&state, ret_hash, INTRODUCTION_HASH_BYTES);
 }
 
 /* Derives the key for two nodes from the cluster key and their pairwise secret. */
 static void pair_key(const struct seal_key *key, const uint8_t secret[SEAL_PAIR_SECRET_BYTES],
                      uint8_t ret_key[static SEAL_KEY_BYTES])
 {
-    (void)crypto_generichash(ret_key, SEAL_KEY_BYTES, secret, SEAL_PAIR_SECRET_BYTES, key->bytes,
-                             sizeof(key->bytes));
+    crypto_generichash(ret_key, SEAL_KEY_BYTES, secret, SEAL_PAIR_SECRET_BYTES, key->bytes,
+                       sizeof(key->bytes));
 }
 
 /* ---- Sealing */

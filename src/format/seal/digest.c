@@ -4,7 +4,7 @@
 
 void seal_digest(struct bytes data, uint8_t ret_digest[static SEAL_DIGEST_BYTES])
 {
-    (void)crypto_generichash(ret_digest, SEAL_DIGEST_BYTES, data.data, data.size_bytes, NULL, 0);
+    crypto_generichash(ret_digest, SEAL_DIGEST_BYTES, data.data, data.size_bytes, NULL, 0);
 }
 
 void seal_mac(const uint8_t key[static SEAL_DIGEST_BYTES], struct bytes data,

@@ -32,11 +32,11 @@ static void hash(const uint8_t *key, const char *label, const struct bytes *piec
                  size_t pieces_count, uint8_t *ret_hash, size_t hash_bytes)
 {
     crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, key, key == NULL ? 0 : 32, hash_bytes);
-    (void)crypto_generichash_update(&state, (const uint8_t *)label, strlen(label));
+    crypto_generichash_init(&state, key, key == NULL ? 0 : 32, hash_bytes);
+    crypto_generichash_update(&state, (const uint8_t *)label, strlen(label));
     for (size_t i = 0; i < pieces_count; i++)
-        (void)crypto_generichash_update(&state, pieces[i].data, pieces[i].size_bytes);
-    (void)crypto_generichash_final(&state, ret_hash, hash_bytes);
+        crypto_generichash_update(&state, pieces[i].data, pieces[i].size_bytes);
+    crypto_generichash_final(&state, ret_hash, hash_bytes);
     sodium_memzero(&state, sizeof(state));
 }
 

@@ -13,7 +13,7 @@ _Static_assert(SEAL_SIGNATURE_BYTES == crypto_sign_BYTES, "proto/envelope.md 1")
 uint64_t seal_node_id(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES])
 {
     uint8_t hash[32];
-    (void)crypto_generichash(hash, sizeof(hash), public_key, SEAL_PUBLIC_KEY_BYTES, NULL, 0);
+    crypto_generichash(hash, sizeof(hash), public_key, SEAL_PUBLIC_KEY_BYTES, NULL, 0);
     return load_be(hash, 8);
 }
 
@@ -50,11 +50,11 @@ static void digest(const char *domain, struct bytes message, uint8_t ret_digest[
     ASSERT(domain_bytes > 0 && domain_bytes <= UINT8_MAX);
     uint8_t length = (uint8_t)domain_bytes;
     crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, NULL, 0, 64);
-    (void)crypto_generichash_update(&state, &length, 1);
-    (void)crypto_generichash_update(&state, (const uint8_t *)domain, domain_bytes);
-    (void)crypto_generichash_update(&state, message.data, message.size_bytes);
-    (void)crypto_generichash_final(&state, ret_digest, 64);
+    crypto_generichash_init(&state, NULL, 0, 64);
+    crypto_generichash_update(&state, &length, 1);
+    crypto_generichash_update(&state, (const uint8_t *)domain, domain_bytes);
+    crypto_generichash_update(&state, message.data, message.size_bytes);
+    crypto_generichash_final(&state, ret_digest, 64);
 }
 
 void seal_sign(const struct seal_identity *identity, const char *domain, struct bytes message,

@@ -94,13 +94,13 @@ bool seal_pairs_derive(const struct seal_pairs *pairs,
         return false;
     bool first = memcmp(pairs->own.public_key, public_key, SEAL_PUBLIC_KEY_BYTES) < 0;
     crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, shared, sizeof(shared), SEAL_PAIR_SECRET_BYTES);
-    (void)crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
-    (void)crypto_generichash_update(&state, first ? pairs->own.public_key : public_key,
-                                    SEAL_PUBLIC_KEY_BYTES);
-    (void)crypto_generichash_update(&state, first ? public_key : pairs->own.public_key,
-                                    SEAL_PUBLIC_KEY_BYTES);
-    (void)crypto_generichash_final(&state, ret_secret, SEAL_PAIR_SECRET_BYTES);
+    crypto_generichash_init(&state, shared, sizeof(shared), SEAL_PAIR_SECRET_BYTES);
+    crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
+    crypto_generichash_update(&state, first ? pairs->own.public_key : public_key,
+                              SEAL_PUBLIC_KEY_BYTES);
+    crypto_generichash_update(&state, first ? public_key : pairs->own.public_key,
+                              SEAL_PUBLIC_KEY_BYTES);
+    crypto_generichash_final(&state, ret_secret, SEAL_PAIR_SECRET_BYTES);
     sodium_memzero(shared, sizeof(shared));
     sodium_memzero(&state, sizeof(state));
     return true;

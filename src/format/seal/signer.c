@@ -15,7 +15,6 @@ static void sign(const void *context, struct bytes statement,
 static bool verify(const void *context, uint64_t node, struct bytes public_key,
                    struct bytes statement, struct bytes signature)
 {
-    (void)context;
     return public_key.size_bytes == SEAL_PUBLIC_KEY_BYTES &&
            signature.size_bytes == SEAL_SIGNATURE_BYTES && seal_node_id(public_key.data) == node &&
            seal_verify(public_key.data, DOMAIN, statement, signature.data);

@@ -40,7 +40,7 @@ static void checksum(const uint8_t *data, size_t size_bytes,
                      uint8_t ret_checksum[static CHECKSUM_BYTES])
 {
     uint8_t hash[32];
-    (void)crypto_generichash(hash, sizeof(hash), data, size_bytes - CHECKSUM_BYTES, NULL, 0);
+    crypto_generichash(hash, sizeof(hash), data, size_bytes - CHECKSUM_BYTES, NULL, 0);
     memcpy(ret_checksum, hash, CHECKSUM_BYTES);
 }
 
@@ -52,11 +52,11 @@ void seal_token_secret(const uint8_t cluster_id[static SEAL_CLUSTER_ID_BYTES],
     uint8_t expires[8];
     crypto_generichash_state state;
     store_be(expires, expires_wall_s, 8);
-    (void)crypto_generichash_init(&state, key->bytes, sizeof(key->bytes), SEAL_KEY_BYTES);
-    (void)crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
-    (void)crypto_generichash_update(&state, cluster_id, SEAL_CLUSTER_ID_BYTES);
-    (void)crypto_generichash_update(&state, expires, sizeof(expires));
-    (void)crypto_generichash_final(&state, ret_secret, SEAL_KEY_BYTES);
+    crypto_generichash_init(&state, key->bytes, sizeof(key->bytes), SEAL_KEY_BYTES);
+    crypto_generichash_update(&state, (const uint8_t *)label, sizeof(label) - 1);
+    crypto_generichash_update(&state, cluster_id, SEAL_CLUSTER_ID_BYTES);
+    crypto_generichash_update(&state, expires, sizeof(expires));
+    crypto_generichash_final(&state, ret_secret, SEAL_KEY_BYTES);
     sodium_memzero(&state, sizeof(state));
 }
 

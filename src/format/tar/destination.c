@@ -10,6 +10,7 @@
 
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
 
@@ -28,7 +29,7 @@ static int open_parent(const struct place *place, const char *path, const char *
         errno = EXDEV;
         return -1;
     }
-    (void)snprintf(parent, sizeof(parent), "%.*s", slash != NULL ? (int)(slash - path) : 0, path);
+    TEXT_FORMAT(parent, "%.*s", slash != NULL ? (int)(slash - path) : 0, path);
     return directory_open_below(place->root_fd, parent, false);
 }
 
@@ -106,7 +107,7 @@ static int create_parents(const char *path, struct error *error)
 {
     char part[TAR_PATH_BYTES_MAX];
     for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        (void)snprintf(part, sizeof(part), "%.*s", (int)(slash - path), path);
+        TEXT_FORMAT(part, "%.*s", (int)(slash - path), path);
         if (mkdir(part, 0777) < 0 && errno != EEXIST)
             return error_set_errno(error, errno, "cannot create %s", part);
     }
@@ -138,10 +139,10 @@ static int split(const char *path, char parent[static PATH_MAX], char *name, siz
     size_t at = length;
     while (at > 0 && path[at - 1] != '/')
         at--;
-    (void)snprintf(parent, PATH_MAX, "%.*s", at > 0 ? (int)at : 1, at > 0 ? path : ".");
+    snprintf(parent, PATH_MAX, "%.*s", at > 0 ? (int)at : 1, at > 0 ? path : ".");
     int chars = snprintf(name, size_bytes, "%.*s", (int)(length - at), path + at);
     if (chars == 0)
-        (void)snprintf(name, size_bytes, ".");
+        snprintf(name, size_bytes, ".");
     return (size_t)chars < size_bytes ? 0 : -1;
 }
 
@@ -158,8 +159,8 @@ int place_open(struct place *place, const struct tarball_target *target,
         return -1;
     const char *path = realpath(target->path, real) != NULL ? real : target->path;
     if (below && strcmp(name, ".") != 0) {
-        (void)snprintf(parent, sizeof(parent), "%s", path);
-        (void)snprintf(place->name, sizeof(place->name), "%s", name);
+        TEXT_COPY(parent, path);
+        TEXT_COPY(place->name, name);
     } else if (split(path, parent, place->name, sizeof(place->name)) < 0) {
         return error_set(error, ERROR_INVALID, "%s: the destination name is too long", path);
     }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 struct ustar {
     char name[100];
     char mode[8], uid[8], gid[8];
@@ -37,7 +39,7 @@ static unsigned checksum(const uint8_t *block)
 void tar_set_type(uint8_t block[static TAR_BLOCK_BYTES], enum tar_type type)
 {
     block[offsetof(struct ustar, type)] = (uint8_t)type;
-    (void)snprintf((char *)block + offsetof(struct ustar, checksum), 7, "%06o", checksum(block));
+    snprintf((char *)block + offsetof(struct ustar, checksum), 7, "%06o", checksum(block));
 }
 
 /* Reads an octal number, or a big-endian one after the byte 0x80 (GNU tar's form for large values).
@@ -64,9 +66,9 @@ static void take_path(const struct ustar *header, char path[static TAR_PATH_BYTE
 {
     int prefix = (int)strnlen(header->prefix, sizeof(header->prefix));
     bool is_posix = memcmp(header->magic, "ustar", sizeof("ustar")) == 0;
-    (void)snprintf(path, TAR_PATH_BYTES_MAX, "%.*s%s%.*s", is_posix ? prefix : 0, header->prefix,
-                   is_posix && prefix > 0 ? "/" : "",
-                   (int)strnlen(header->name, sizeof(header->name)), header->name);
+    snprintf(path, TAR_PATH_BYTES_MAX, "%.*s%s%.*s", is_posix ? prefix : 0, header->prefix,
+             is_posix && prefix > 0 ? "/" : "", (int)strnlen(header->name, sizeof(header->name)),
+             header->name);
 }
 
 bool tar_read_header(const uint8_t block[static TAR_BLOCK_BYTES], struct tar_entry *ret_entry)
@@ -92,8 +94,7 @@ bool tar_read_header(const uint8_t block[static TAR_BLOCK_BYTES], struct tar_ent
     entry->gid = (uint32_t)gid;
     entry->mtime_s = (int64_t)mtime;
     take_path(&header, entry->path);
-    (void)snprintf(entry->link, sizeof(entry->link), "%.*s",
-                   (int)strnlen(header.link, sizeof(header.link)), header.link);
+    TEXT_FORMAT(entry->link, "%.*s", (int)strnlen(header.link, sizeof(header.link)), header.link);
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "header.h"
 #include "tar/tarball.h"
 
@@ -30,7 +31,7 @@ struct packer {
 static void note(struct packer *packer, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
-    (void)snprintf(text, sizeof(text), "skipped %s: %s", packer->path, why);
+    TEXT_FORMAT(text, "skipped %s: %s", packer->path, why);
     packer->notes->warn(packer->notes->user, text);
 }
 
@@ -171,9 +172,9 @@ static void name_of(const char *path, char name[static TAR_PATH_BYTES_MAX])
     size_t begin = end;
     while (begin > 0 && path[begin - 1] != '/')
         begin--;
-    (void)snprintf(name, TAR_PATH_BYTES_MAX, "%.*s", (int)(end - begin), path + begin);
+    snprintf(name, TAR_PATH_BYTES_MAX, "%.*s", (int)(end - begin), path + begin);
     if (name[0] == '\0' || strcmp(name, "..") == 0)
-        (void)snprintf(name, TAR_PATH_BYTES_MAX, ".");
+        snprintf(name, TAR_PATH_BYTES_MAX, ".");
 }
 
 int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,

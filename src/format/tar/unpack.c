@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "destination.h"
 #include "os/file.h"
 
@@ -36,7 +37,7 @@ struct unpacker {
 static void note(struct unpacker *unpacker, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
-    (void)snprintf(text, sizeof(text), "skipped %s: %s", unpacker->entry.path, why);
+    TEXT_FORMAT(text, "skipped %s: %s", unpacker->entry.path, why);
     unpacker->notes->warn(unpacker->notes->user, text);
 }
 

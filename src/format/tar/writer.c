@@ -35,7 +35,6 @@ static la_ssize_t on_output(struct archive *archive, void *user, const void *dat
                             size_t size_bytes)
 {
     struct tar_writer *writer = user;
-    (void)archive;
     if (writer->held != NULL)
         buf_append(writer->held, data, size_bytes);
     else if (writer->errnum == 0 && writer->sink(writer->user, data, size_bytes) < 0)

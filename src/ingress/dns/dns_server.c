@@ -249,8 +249,6 @@ static void on_datagrams(uv_poll_t *poll, int status, int events)
 {
     struct dns_server *dns_server = poll->data;
     uint8_t packet[DNS_DATAGRAM_BYTES_MAX + 1];
-    (void)status;
-    (void)events;
     for (int i = 0; i < DATAGRAMS_MAX; i++) {
         struct dns_requester requester = {.fd = dns_server->udp_fd,
                                           .address_bytes = sizeof(requester.address)};
@@ -341,7 +339,7 @@ struct dns_zone *dns_server_zone(struct dns_server *dns_server)
 void dns_server_stop(struct dns_server *dns_server)
 {
     if (dns_server->udp_fd >= 0)
-        (void)uv_poll_stop(&dns_server->poll); /* Keep the socket open for pending replies. */
+        uv_poll_stop(&dns_server->poll); /* Keep the socket open for pending replies. */
     if (dns_server->tcp != NULL)
         dns_tcp_stop(dns_server->tcp);
 }

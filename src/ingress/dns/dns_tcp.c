@@ -82,7 +82,7 @@ static void on_written(uv_write_t *request, int status)
 {
     struct dns_tcp_client *client = request->handle->data;
     struct write *write = request->data;
-    (void)status; /* The read callback detects a broken connection. */
+    /* The read callback detects a broken connection. */
     if (!client->closed) {
         client->unread_bytes -= write->size_bytes;
         client->tcp->unread_bytes -= write->size_bytes;
@@ -141,7 +141,6 @@ void dns_tcp_reply(struct dns_tcp_client *client, struct bytes packet)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct dns_tcp_client *client = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init((char *)client->input + client->input_bytes,
                               (unsigned)(sizeof(client->input) - client->input_bytes));
 }
@@ -179,7 +178,6 @@ static void take_queries(struct dns_tcp_client *client)
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct dns_tcp_client *client = stream->data;
-    (void)buffer;
     if (count < 0) {
         close_client(client);
         return;
@@ -201,7 +199,7 @@ static void on_sweep(uv_timer_t *timer)
            client->heard_ms + IDLE_MS <= uv_now(tcp->loop))
         close_client(client);
     if (tcp->clients_count == 0)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 /* If the tenant has used its share, closes its least recently active client, or else anybody's. */
@@ -237,7 +235,7 @@ static void on_connection(uv_stream_t *listener, int status)
     make_room_for_tenant(tcp, client->tenant);
     TAILQ_INSERT_TAIL(&tcp->clients, client, entry);
     if (tcp->clients_count++ == 0)
-        (void)uv_timer_start(&tcp->sweep, on_sweep, IDLE_MS / 2, IDLE_MS / 2);
+        uv_timer_start(&tcp->sweep, on_sweep, IDLE_MS / 2, IDLE_MS / 2);
     if (!is_accepted || uv_read_start((uv_stream_t *)&client->stream, on_alloc, on_read) < 0)
         close_client(client);
 }

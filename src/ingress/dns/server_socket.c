@@ -46,7 +46,6 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     static uint8_t data[DNS_MESSAGE_BYTES_MAX];
     struct server_socket *socket = poll->data;
     struct buf *input = &socket->tcp_data;
-    (void)events;
     ssize_t count = recv(socket->fd, data, sizeof(data), 0);
     if (status == 0 && count < 0 && errno == EAGAIN)
         return;
@@ -72,7 +71,6 @@ static bool send_whole(const struct server_socket *socket, struct bytes data)
 static void on_connected(uv_poll_t *poll, int status, int events)
 {
     struct server_socket *socket = poll->data;
-    (void)events;
     bool is_sent = status == 0 && send_whole(socket, bytes_of_buf(&socket->tcp_data));
     buf_clear(&socket->tcp_data);
     if (!is_sent || uv_poll_start(poll, UV_READABLE, on_readable) < 0)

@@ -170,7 +170,7 @@ static void try_next(struct question *question)
     if (now_ms >= question->deadline_ms || !is_awaited(question))
         finish(question, bytes_of_buf(&question->fallback));
     else
-        (void)uv_timer_start(&question->timer, on_timer, next_ms - now_ms, 0);
+        uv_timer_start(&question->timer, on_timer, next_ms - now_ms, 0);
 }
 
 static void on_timer(uv_timer_t *timer)

@@ -38,7 +38,6 @@ static void discard(void *user)
 /* Bytes outside a response mean that the two ends disagree about the framing. */
 static void on_received(void *user, struct bytes data)
 {
-    (void)data;
     discard(user);
 }
 

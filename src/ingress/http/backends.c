@@ -106,7 +106,6 @@ static void on_idle_ended(void *user)
 
 static void on_idle_received(void *user, struct bytes data)
 {
-    (void)data;
     stream_close(forget_idle(user));
 }
 

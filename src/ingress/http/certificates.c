@@ -146,8 +146,6 @@ static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned cha
 {
     static const unsigned char ours[] = "\2h2\10http/1.1";
     unsigned char *chosen;
-    (void)ssl;
-    (void)context;
     if (SSL_select_next_proto(&chosen, ret_bytes, ours, sizeof(ours) - 1, offered, offered_bytes) !=
         OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_NOACK;

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http_internal.h"
 
 #define KEY_BYTES_MAX 1024
@@ -44,9 +45,8 @@ const char *challenges_find(struct http *http, const struct http1_head *head)
         head->target.size_bytes > KEY_BYTES_MAX - ROUTE_HOST_BYTES_MAX)
         return NULL;
     routes_clean_host(head->host, host);
-    (void)snprintf(prefix, sizeof(prefix), "%s %.*s ", host,
-                   (int)(head->target.size_bytes - skipped_bytes),
-                   (const char *)head->target.data + skipped_bytes);
+    TEXT_FORMAT(prefix, "%s %.*s ", host, (int)(head->target.size_bytes - skipped_bytes),
+                (const char *)head->target.data + skipped_bytes);
     const struct challenge *challenge =
         RB_NFIND(challenges, &http->challenges, &(struct challenge){.key = prefix});
     return challenge != NULL && string_has_prefix(challenge->key, prefix) ? challenge->response

@@ -5,6 +5,7 @@
 #include "api_dispatch.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "h2_downstream.h"
 #include "http_internal.h"
 
@@ -102,8 +103,8 @@ static void reject(struct downstream *client, unsigned status)
 static const char *next_id(struct http *http, char text[static 33])
 {
     uint64_t high = hash64_pair(http->seed, ++http->ids_count);
-    (void)snprintf(text, 33, "%016llx%016llx", (unsigned long long)high,
-                   (unsigned long long)hash64_pair(high, http->seed));
+    snprintf(text, 33, "%016llx%016llx", (unsigned long long)high,
+             (unsigned long long)hash64_pair(high, http->seed));
     return text;
 }
 
@@ -434,7 +435,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, bo
     client->request_body.done = true;
     client->deadline_ms = now_ms(client) + HEAD_MS;
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    (void)snprintf(client->address, sizeof(client->address), "%s", address);
+    TEXT_COPY(client->address, address);
     LIST_INSERT_HEAD(&http->clients, client, entry);
     http->clients_count++;
     return client;

@@ -64,7 +64,7 @@ static void on_limits(uv_timer_t *timer)
             downstream_respond(client, 504, "The request has exceeded the timeout of its route.");
     }
     if (!has_limits)
-        (void)uv_timer_stop(timer);
+        uv_timer_stop(timer);
 }
 
 bool filters_begin(struct downstream *client)
@@ -82,6 +82,6 @@ bool filters_begin(struct downstream *client)
         return true;
     client->limit_ms = client->started_ms + filters->limit_ms;
     if (!uv_is_active((uv_handle_t *)&http->limits))
-        (void)uv_timer_start(&http->limits, on_limits, LIMITS_MS, LIMITS_MS);
+        uv_timer_start(&http->limits, on_limits, LIMITS_MS, LIMITS_MS);
     return true;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "http1/proxy_protocol.h"
 #include "http_internal.h"
 
@@ -35,8 +36,7 @@ void forwarding_take_header(struct downstream *client)
     SSL *ssl =
         client->secure ? certificates_session(client->http->certificates, client->stream) : NULL;
     if (header.has_addresses) {
-        (void)snprintf(client->address, sizeof(client->address), "%.45s",
-                       address_format_ip(header.source.ip, text));
+        TEXT_FORMAT(client->address, "%.45s", address_format_ip(header.source.ip, text));
         stream_set_client(client->stream, header.source.ip);
         /* Plain HTTP for port 443 comes from a load balancer that terminates TLS. */
         client->secure = client->secure || header.destination.port == HTTPS_PORT;

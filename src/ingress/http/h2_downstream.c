@@ -80,7 +80,7 @@ static void on_later(uv_timer_t *timer)
 
 void h2_schedule(struct h2 *h2)
 {
-    (void)uv_timer_start(&h2->later, on_later, 0, 0);
+    uv_timer_start(&h2->later, on_later, 0, 0);
 }
 
 /* ---- nghttp2 callbacks; nghttp2 has already validated the fields (RFC 9113 8) */
@@ -104,7 +104,6 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct h2_request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     struct h2 *h2 = user;
     size_t field_bytes = name_bytes + value_bytes + 4;
-    (void)flags;
     if (request == NULL || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* Trailers are ignored. */
     stream_note_traffic(field_bytes);
@@ -124,7 +123,6 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 {
     struct h2_request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     bool ends = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
-    (void)user;
     if (request == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
         return 0;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
@@ -140,8 +138,6 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
                    size_t size_bytes, void *user)
 {
     struct h2_request *request = nghttp2_session_get_stream_user_data(session, id);
-    (void)flags;
-    (void)user;
     /* Reopen the connection's window now, so that a slow stream does not block the others. */
     (void)nghttp2_session_consume_connection(session, size_bytes);
     if (request != NULL)

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "h2_fields.h"
 #include "http1/framing.h"
 #include "http1/request.h"
@@ -57,7 +58,7 @@ static void on_ended(void *user);
 
 static void schedule(struct h2_pod *pod)
 {
-    (void)uv_timer_start(&pod->later, on_later, 0, 0);
+    uv_timer_start(&pod->later, on_later, 0, 0);
 }
 
 static void flush(struct h2_pod *pod)
@@ -130,9 +131,6 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
 {
     struct call *call = source->ptr;
     size_t count = call->out.size_bytes < size_bytes ? call->out.size_bytes : size_bytes;
-    (void)session;
-    (void)id;
-    (void)user;
     if (count == 0 && !call->ended)
         return NGHTTP2_ERR_DEFERRED;
     if (count > 0)
@@ -331,7 +329,6 @@ static struct call *call_of(nghttp2_session *session, int32_t id)
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct call *call = call_of(session, frame->hd.stream_id);
-    (void)user;
     if (call != NULL) {
         buf_clear(&call->fields);
         call->status[0] = '\0';
@@ -344,14 +341,12 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      void *user)
 {
     struct call *call = call_of(session, frame->hd.stream_id);
-    (void)flags;
-    (void)user;
     if (call == NULL)
         return 0;
     if (call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (name[0] == ':') { /* The only pseudo-header of a response is ":status". */
-        (void)snprintf(call->status, sizeof(call->status), "%.*s", (int)value_bytes, value);
+        TEXT_FORMAT(call->status, "%.*s", (int)value_bytes, value);
         return 0;
     }
     call->has_length |= http1_equals_nocase((struct bytes){name, name_bytes}, "content-length");
@@ -411,8 +406,6 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
                    size_t size_bytes, void *user)
 {
     struct call *call = call_of(session, id);
-    (void)flags;
-    (void)user;
     /* Reopen the connection's window now, so that a slow stream does not block the others. */
     (void)nghttp2_session_consume_connection(session, size_bytes);
     if (call == NULL || size_bytes == 0)
@@ -428,8 +421,6 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)
 {
     struct call *call = nghttp2_session_get_stream_user_data(session, id);
-    (void)code;
-    (void)user;
     if (call == NULL)
         return 0;
     call->gone = true;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "h2_internal.h"
 
 /* Response bytes that are buffered before the pod is paused. */
@@ -28,9 +29,6 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
 {
     struct h2_request *request = source->ptr;
     size_t count = request->out.size_bytes < size_bytes ? request->out.size_bytes : size_bytes;
-    (void)session;
-    (void)id;
-    (void)user;
     if (count == 0 && !request->ended)
         return NGHTTP2_ERR_DEFERRED;
     if (count > 0)
@@ -60,7 +58,7 @@ static void submit(struct h2_request *request, const struct http1_head *head)
     struct h2_fields fields = {.count = 0};
     char status[4];
     nghttp2_data_provider provider = {.source.ptr = request, .read_callback = read_out};
-    (void)snprintf(status, sizeof(status), "%03u", head->status % 1000);
+    TEXT_FORMAT(status, "%03u", head->status % 1000);
     h2_add_field(&fields, H2_TEXT(":status"), (struct bytes){(const uint8_t *)status, 3});
     h2_add_head(&fields, head);
     http1_framing_init(&request->body, head);

@@ -155,7 +155,7 @@ static void on_tick(uv_timer_t *timer);
 static void start_ticking(struct http *http)
 {
     if (!uv_is_active((uv_handle_t *)&http->holding.tick))
-        (void)uv_timer_start(&http->holding.tick, on_tick, TICK_MS, 0);
+        uv_timer_start(&http->holding.tick, on_tick, TICK_MS, 0);
 }
 
 static uint64_t held_until_ms(const struct downstream *client)
@@ -293,12 +293,12 @@ static void on_tick(uv_timer_t *timer)
 
 static void on_soon(uv_idle_t *idle)
 {
-    (void)uv_idle_stop(idle);
+    uv_idle_stop(idle);
     release_all(idle->data);
 }
 
 void holding_retry(struct http *http)
 {
     if (!TAILQ_EMPTY(&http->holding.targets))
-        (void)uv_idle_start(&http->holding.soon, on_soon);
+        uv_idle_start(&http->holding.soon, on_soon);
 }

@@ -23,7 +23,7 @@ static void on_ready(uv_idle_t *idle)
     struct http *http = idle->data;
     struct downstream *client = TAILQ_FIRST(&http->ready);
     if (client == NULL) {
-        (void)uv_idle_stop(idle);
+        uv_idle_stop(idle);
         return;
     }
     downstream_unready(client);
@@ -39,7 +39,7 @@ void downstream_ready(struct downstream *client)
     if (!client->is_ready)
         TAILQ_INSERT_TAIL(&http->ready, client, in_ready);
     client->is_ready = true;
-    (void)uv_idle_start(&http->next, on_ready);
+    uv_idle_start(&http->next, on_ready);
 }
 
 void downstream_unready(struct downstream *client)
@@ -71,7 +71,7 @@ static void accept_client(struct listener *listener)
 
 static void accept_deferred(uv_idle_t *idle)
 {
-    (void)uv_idle_stop(idle);
+    uv_idle_stop(idle);
     accept_client(idle->data);
 }
 
@@ -83,7 +83,7 @@ static void on_connection(uv_stream_t *tcp, int status)
     if (status < 0)
         return;
     if (++listener->accepted_count % ACCEPT_BATCH_MAX == 0)
-        (void)uv_idle_start(&listener->deferred, accept_deferred);
+        uv_idle_start(&listener->deferred, accept_deferred);
     else
         accept_client(listener);
 }
@@ -200,12 +200,10 @@ static bool set_ranges(struct owned_ranges *owned, struct bytes value)
 
 bool http_set_trusted_proxies(void *context, struct bytes key, struct bytes value)
 {
-    (void)key;
     return set_ranges(&((struct http *)context)->trusted, value);
 }
 
 bool http_set_proxy_protocol(void *context, struct bytes key, struct bytes value)
 {
-    (void)key;
     return set_ranges(&((struct http *)context)->balancers, value);
 }

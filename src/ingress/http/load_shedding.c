@@ -43,8 +43,8 @@ static void report(struct http *http, size_t shed_count)
     http->shed_count += shed_count;
     if (http->shed_count == 0 || now_ms < http->next_log_ms)
         return;
-    (void)fprintf(stderr, "ingress proxy: closed %zu connections that held too much memory\n",
-                  http->shed_count);
+    fprintf(stderr, "ingress proxy: closed %zu connections that held too much memory\n",
+            http->shed_count);
     http->shed_count = 0;
     http->next_log_ms = now_ms + LOG_MS;
 }

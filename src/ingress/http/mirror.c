@@ -16,8 +16,6 @@ struct mirror {
 
 static void drop(void *user, struct bytes data)
 {
-    (void)user;
-    (void)data;
 }
 
 static void on_end(void *user)

@@ -32,7 +32,7 @@ static void *run(void *context)
         worker->matches = htpasswd_verify(worker->attempt.hash, worker->attempt.password);
         explicit_bzero(&worker->attempt, sizeof(worker->attempt));
         uv_sem_post(&worker->is_idle);
-        (void)uv_async_send(&worker->result);
+        uv_async_send(&worker->result);
     }
     return NULL;
 }
@@ -42,7 +42,7 @@ struct password_worker *password_worker_new(struct error *error)
     struct password_worker *worker = MEM_NEW(struct password_worker);
     ASSERT(uv_sem_init(&worker->has_work, 0) == 0 && uv_sem_init(&worker->is_idle, 0) == 0);
     if (thread_start(&worker->thread, STACK_BYTES, run, worker, error) < 0) {
-        (void)error_prefix(error, "cannot verify passwords");
+        error_prefix(error, "cannot verify passwords");
         mem_free(worker);
         return NULL;
     }

@@ -76,7 +76,7 @@ static void on_written(uv_write_t *request, int status)
     mem_free(write);
     if (stream->closed)
         return;
-    (void)status; /* A write error also shows up in the read callback. */
+    /* A write error also shows up in the read callback. */
     if (stream->was_full && !stream_is_full(stream)) {
         stream->was_full = false;
         if (stream->events.drained != NULL)
@@ -214,7 +214,6 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 {
     const struct stream *stream = handle->data;
     size_t size_bytes = stream->read_bytes_max > 0 ? stream->read_bytes_max : READ_BYTES;
-    (void)suggested_bytes;
     if (uses_small_reads && size_bytes > SMALL_READ_BYTES)
         size_bytes = SMALL_READ_BYTES;
     *ret_buffer = uv_buf_init(read_bytes, (unsigned)size_bytes);
@@ -264,7 +263,7 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
     if (stream->closed || count == 0)
         return;
     if (count < 0) {
-        (void)uv_read_stop(handle);
+        uv_read_stop(handle);
         notify_end(stream);
     } else if (stream->ssl != NULL) {
         receive_tls(stream, buffer->base, (size_t)count);
@@ -277,7 +276,7 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
 void stream_pause(struct stream *stream)
 {
     if (!stream->closed && !stream->paused && stream->part == NULL)
-        (void)uv_read_stop((uv_stream_t *)&stream->tcp);
+        uv_read_stop((uv_stream_t *)&stream->tcp);
     else if (!stream->closed && !stream->paused && stream->part->pause != NULL)
         stream->part->pause(stream->part_user);
     stream->paused = true;
@@ -298,9 +297,8 @@ void stream_resume(struct stream *stream)
 static void on_shut_down(uv_shutdown_t *request, int status)
 {
     struct stream *stream = request->data;
-    (void)status;
     if (!stream->closed)
-        (void)uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
+        uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
 }
 
 void stream_finish(struct stream *stream)
@@ -321,8 +319,8 @@ void stream_finish(struct stream *stream)
         flush_tls(stream);
     }
     stream_resume(stream);
-    (void)uv_timer_start(&stream->linger, on_linger,
-                         sending_count <= SENDING_COUNT_MAX ? FLUSH_MS : LINGER_MS, 0);
+    uv_timer_start(&stream->linger, on_linger,
+                   sending_count <= SENDING_COUNT_MAX ? FLUSH_MS : LINGER_MS, 0);
     stream->shutdown.data = stream;
     if (uv_shutdown(&stream->shutdown, (uv_stream_t *)&stream->tcp, on_shut_down) < 0)
         stream_close(stream);
@@ -402,7 +400,7 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
     request->data = stream;
     if (uv_tcp_connect(request, &stream->tcp, (struct sockaddr *)&address, on_connected) < 0) {
         mem_free(request);
-        (void)uv_timer_start(&stream->linger, on_failed, 0, 0);
+        uv_timer_start(&stream->linger, on_failed, 0, 0);
     }
     return stream;
 }

@@ -109,7 +109,7 @@ void stream_peer(const struct stream *stream, char text[static 46])
     struct in6_addr ip;
     stream_peer_ip(stream, ip.s6_addr);
     if (IN6_IS_ADDR_V4MAPPED(&ip))
-        (void)inet_ntop(AF_INET, &ip.s6_addr[12], text, 46);
+        inet_ntop(AF_INET, &ip.s6_addr[12], text, 46);
     else
-        (void)inet_ntop(AF_INET6, &ip, text, 46);
+        inet_ntop(AF_INET6, &ip, text, 46);
 }

@@ -11,8 +11,6 @@ static int64_t held_bytes;
 
 static void release(void *pointer, const char *file, int line)
 {
-    (void)file;
-    (void)line;
     held_bytes -= (int64_t)malloc_usable_size(pointer);
     free(pointer);
 }

@@ -92,8 +92,8 @@ static void link_close(void *user)
     }
     if (peer != NULL && !peer->is_down) {
         const uint32_t ip = (uint32_t)(peer->address >> 16);
-        (void)fprintf(stderr, "ingress proxy: cannot reach the request queues at %u.%u.%u.%u\n",
-                      ip >> 24, ip >> 16 & 255, ip >> 8 & 255, ip & 255);
+        fprintf(stderr, "ingress proxy: cannot reach the request queues at %u.%u.%u.%u\n", ip >> 24,
+                ip >> 16 & 255, ip >> 8 & 255, ip & 255);
         peer->is_down = true;
         note_peers_changed(links);
     }
@@ -228,7 +228,7 @@ static struct proxy_link *link_open(struct proxy_links *links, struct proxy_peer
                                                  (uint16_t)peer->address, &events);
     RB_INSERT(link_tree, &links->all, link);
     if (!uv_is_active((uv_handle_t *)&links->tick))
-        (void)uv_timer_start(&links->tick, on_link_tick, LINK_TICK_MS, LINK_TICK_MS);
+        uv_timer_start(&links->tick, on_link_tick, LINK_TICK_MS, LINK_TICK_MS);
     return link;
 }
 

@@ -67,7 +67,7 @@ static void review_soon(struct tickets *tickets, struct pod_limit *limit)
     if (!limit->is_due)
         LIST_INSERT_HEAD(&tickets->due, limit, in_due);
     limit->is_used = limit->is_due = true;
-    (void)uv_idle_start(&tickets->soon, on_review);
+    uv_idle_start(&tickets->soon, on_review);
 }
 
 void tickets_review(void *http)
@@ -277,7 +277,7 @@ static void on_review(uv_idle_t *idle)
         limit->is_due = false;
         review_limit(http, limit);
     }
-    (void)uv_idle_stop(idle);
+    uv_idle_stop(idle);
 }
 
 bool http_set_limit(void *context, struct bytes key, struct bytes value)
@@ -304,7 +304,6 @@ bool http_set_limit(void *context, struct bytes key, struct bytes value)
 
 bool http_set_peers(void *http, struct bytes key, struct bytes value)
 {
-    (void)key;
     return proxy_links_set_peers(((struct http *)http)->tickets->links, value);
 }
 

@@ -88,7 +88,6 @@ static bool take_message(struct api_proxy *proxy)
 static void on_control(uv_poll_t *poll, int status, int events)
 {
     struct api_proxy *proxy = poll->data;
-    (void)events;
     if (status < 0)
         uv_stop(&proxy->loop);
     for (int i = 0; i < API_PROXY_REQUESTS_MAX && take_message(proxy); i++)
@@ -103,7 +102,7 @@ static void on_sweep(uv_timer_t *timer)
     if (connections_count > 0 || proxy->requests_count != proxy->http->requests_count)
         proxy->used_ms = uv_now(&proxy->loop);
     if (connections_count < proxy->connections_count) /* Release the memory used by a burst. */
-        (void)malloc_trim(0);
+        malloc_trim(0);
     proxy->connections_count = connections_count;
     proxy->requests_count = proxy->http->requests_count;
     /* Exit when idle. A client that connects meanwhile waits in the backlog until the agent starts
@@ -142,14 +141,14 @@ int api_proxy_main(void)
     static struct api_proxy proxy;
     struct error error = ERROR_INIT;
     size_t files_max = 0;
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-api", 0, 0, 0);
     if (sandbox_enter(&sandbox, &files_max, &error) < 0) {
-        (void)fprintf(stderr, "%s\n", error.message);
+        fprintf(stderr, "%s\n", error.message);
         return 1;
     }
     tls_memory_init();
     open_proxy(&proxy, files_max);
-    (void)uv_run(&proxy.loop, UV_RUN_DEFAULT);
+    uv_run(&proxy.loop, UV_RUN_DEFAULT);
     return 0;
 }

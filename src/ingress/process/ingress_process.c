@@ -52,7 +52,6 @@ static bool set_domain(void *context, struct bytes key, struct bytes value)
 {
     struct ingress *ingress = context;
     struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
-    (void)key;
     if (value.size_bytes > 0)
         dns_server_set_domain(ingress->dns_server, ingress_take_string(&reader));
     return !reader.bad;
@@ -61,7 +60,6 @@ static bool set_domain(void *context, struct bytes key, struct bytes value)
 static bool set_resolver(void *context, struct bytes key, struct bytes value)
 {
     struct ingress *ingress = context;
-    (void)key;
     dns_server_set_resolver(ingress->dns_server, value);
     return true;
 }
@@ -134,7 +132,6 @@ static void on_drain(uv_timer_t *timer)
 static void on_sigterm(uv_signal_t *signal, int number)
 {
     struct ingress *ingress = signal->data;
-    (void)number;
     if (ingress->drained_ms != 0)
         return;
     ingress->drained_ms = uv_now(&ingress->loop) + DRAIN_MS_MAX;
@@ -206,17 +203,17 @@ int ingress_main(void)
     sigset_t term;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
-    (void)sigprocmask(SIG_SETMASK, &term, NULL);
-    (void)signal(SIGPIPE, SIG_IGN);
+    sigprocmask(SIG_SETMASK, &term, NULL);
+    signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
     struct password_worker *worker = password_worker_new(&error);
     if (worker == NULL || sandbox_enter(&sandbox, &files_max, &error) < 0) {
-        (void)fprintf(stderr, "ingress proxy: %s\n", error.message);
+        fprintf(stderr, "ingress proxy: %s\n", error.message);
         return 1;
     }
     tls_memory_init();
     open_ingress(&ingress, files_max, worker);
-    (void)sigprocmask(SIG_UNBLOCK, &term, NULL);
-    (void)uv_run(&ingress.loop, UV_RUN_DEFAULT);
+    sigprocmask(SIG_UNBLOCK, &term, NULL);
+    uv_run(&ingress.loop, UV_RUN_DEFAULT);
     return 0;
 }

@@ -138,7 +138,7 @@ static void take_input(struct table *table)
         table->handlers.full_table(table->handlers.context);
     table->is_complete = false;
     if (!good) {
-        (void)fprintf(stderr, "ingress proxy: received a malformed table from the agent\n");
+        fprintf(stderr, "ingress proxy: received a malformed table from the agent\n");
         disconnect(table);
     }
 }
@@ -146,7 +146,6 @@ static void take_input(struct table *table)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct table *table = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(table->read_bytes, READ_BYTES);
 }
 
@@ -225,7 +224,6 @@ struct write {
 
 static void on_written(uv_write_t *request, int status)
 {
-    (void)status;
     mem_free(request->data);
 }
 

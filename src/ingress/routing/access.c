@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 
 /* The prefix of an IPv4 address in `struct address` (RFC 4291 2.5.5.2). */
 static const struct cidr ipv4 = {.ip = {[10] = 0xff, [11] = 0xff}, .bits = 96};
@@ -85,8 +86,7 @@ static bool take_last_address(struct bytes *list, struct address *ret_address)
     size_t end = list->size_bytes, begin = end;
     while (begin > 0 && !is_separator(list->data[begin - 1]))
         begin--;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)(end - begin),
-                   (const char *)list->data + begin);
+    TEXT_FORMAT(text, "%.*s", (int)(end - begin), (const char *)list->data + begin);
     list->size_bytes = begin;
     while (list->size_bytes > 0 && is_separator(list->data[list->size_bytes - 1]))
         list->size_bytes--;

@@ -16,7 +16,7 @@ static void restore_field(const struct model_schema_field *field, json_t *given,
     if (checked == NULL || json_array_size(checked) != json_array_size(given))
         model_json_put(object, field->name, json_deep_copy(given));
     else if (field->shape == MODEL_SHAPE_MAP)
-        (void)json_object_update_missing(checked, given);
+        json_object_update_missing(checked, given);
     else if (field->object != NULL && field->shape == MODEL_SHAPE_SINGLE)
         restore_object(field->object, given, checked);
     else if (field->object != NULL)
@@ -40,7 +40,7 @@ static void keep_server_fields(const struct model_schema_object *schema, const j
     for (size_t i = 0; i < schema->fields_count; i++) {
         const json_t *value = json_object_get(given, schema->fields[i].name);
         if (schema->fields[i].support == MODEL_SERVER && value != NULL && !json_is_null(value))
-            (void)json_object_set_new(object, schema->fields[i].name, json_deep_copy(value));
+            json_object_set_new(object, schema->fields[i].name, json_deep_copy(value));
     }
 }
 
@@ -61,7 +61,7 @@ static json_t *with_defaults(struct model_checker *checker,
     keep_server_fields(schema, given, object);
     keep_server_fields(&model_schema_object_meta, metadata, json_object_get(object, "metadata"));
     if (is_unnamed)
-        (void)json_object_del(json_object_get(object, "metadata"), "name");
+        json_object_del(json_object_get(object, "metadata"), "name");
     return object;
 }
 
@@ -72,14 +72,14 @@ static json_t *custom_with_defaults(struct model_checker *checker, const json_t 
     json_auto_t *head = model_json_require(json_object());
     for (size_t i = 0; i < model_kind_custom.schema->fields_count; i++) {
         const char *name = model_kind_custom.schema->fields[i].name;
-        (void)json_object_set(head, name, json_object_get(json, name));
+        json_object_set(head, name, json_object_get(json, name));
     }
-    (void)json_object_del(object, "metadata");
+    json_object_del(object, "metadata");
     structural_prune(checker, schema, true, object, MODEL_PATH_ROOT);
     if (!structural_default(schema, object))
         model_check_report(checker, MODEL_PATH_ROOT, MODEL_REASON_TOO_MANY,
                            "the object is too large with the defaults of its schema");
-    (void)json_object_update_new(object, with_defaults(checker, model_kind_custom.schema, head));
+    json_object_update_new(object, with_defaults(checker, model_kind_custom.schema, head));
     return object;
 }
 

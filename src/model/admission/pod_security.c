@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
@@ -222,8 +223,7 @@ static void check_ports(struct walk *walk, const json_t *container, const struct
     const json_t *ports = json_object_get(container, "ports");
     for (size_t i = 0; i < json_array_size(ports); i++) {
         char port[24];
-        (void)snprintf(port, sizeof(port), "%lld",
-                       (long long)field_number(json_array_get(ports, i), "hostPort", 0));
+        TEXT_FORMAT(port, "%lld", (long long)field_number(json_array_get(ports, i), "hostPort", 0));
         if (strcmp(port, "0") != 0 && !is_granted(walk, MODEL_GRANT_HOST_PORT, port))
             violate(walk, RULE_HOST_PORT,
                     MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"));

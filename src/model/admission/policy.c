@@ -110,15 +110,15 @@ static void annotate(struct run *run)
         json_auto_t *value = NULL;
         if (cel_evaluate(run->evaluation, run->policy.programs[POLICY_ANNOTATIONS][i], &value,
                          &error) < 0)
-            (void)json_object_set_new(
+            json_object_set_new(
                 add_error(run, i, describe_error(field_text(item, "valueExpression"), &error)),
                 "denies", json_true());
         struct bytes text = cel_trim(json_text(value));
         if (text.size_bytes > ANNOTATION_BYTES_MAX)
             text.size_bytes = utf8_valid_bytes((struct bytes){text.data, ANNOTATION_BYTES_MAX});
         if (text.size_bytes > 0)
-            (void)json_object_set_new(run->result.annotations, field_text(item, "key"),
-                                      json_stringn((const char *)text.data, text.size_bytes));
+            json_object_set_new(run->result.annotations, field_text(item, "key"),
+                                json_stringn((const char *)text.data, text.size_bytes));
     }
 }
 
@@ -136,7 +136,7 @@ static void evaluate(struct run *run, const json_t *const *values)
     cel_evaluation_free(run->evaluation);
     if (has_budget(run))
         return;
-    (void)json_array_clear(run->result.failures);
+    json_array_clear(run->result.failures);
     (void)add_error(run, 0,
                     json_string("validation failed due to running out of cost budget, no further "
                                 "validation rules will be run"));

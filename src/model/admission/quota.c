@@ -226,14 +226,14 @@ static json_t *mentioned_resources(const json_t *pod_spec)
 {
     static const char *const lists[] = {"initContainers", "containers"};
     json_t *names = json_object();
-    (void)json_object_update(names, json_object_get(pod_spec, "overhead"));
-    (void)json_object_update(names, field_at(pod_spec, "resources.requests"));
-    (void)json_object_update(names, field_at(pod_spec, "resources.limits"));
+    json_object_update(names, json_object_get(pod_spec, "overhead"));
+    json_object_update(names, field_at(pod_spec, "resources.requests"));
+    json_object_update(names, field_at(pod_spec, "resources.limits"));
     for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
         JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[l])) {
             const json_t *resources = json_object_get(container, "resources");
-            (void)json_object_update(names, json_object_get(resources, "requests"));
-            (void)json_object_update(names, json_object_get(resources, "limits"));
+            json_object_update(names, json_object_get(resources, "requests"));
+            json_object_update(names, json_object_get(resources, "limits"));
         }
     }
     return names;
@@ -254,7 +254,7 @@ void model_quota_add(const struct kube_resource_quota *quota,
         uint64_t before = (uint64_t)json_integer_value(counted_so_far);
         uint64_t more = model_quota_amount(quota, resource, object);
         uint64_t sum = more > (INT64_MAX - before) / count ? INT64_MAX : before + more * count;
-        (void)json_object_set_new(used, resource, json_integer((json_int_t)sum));
+        json_object_set_new(used, resource, json_integer((json_int_t)sum));
     }
 }
 

@@ -14,7 +14,7 @@ static json_t *ensure(json_t *object, const char *key, json_t *empty)
     if (value != NULL && !json_is_null(value))
         json_decref(empty);
     else
-        (void)json_object_set_new(object, key, empty);
+        json_object_set_new(object, key, empty);
     return json_object_get(object, key);
 }
 
@@ -26,11 +26,11 @@ void model_runtime_class_apply(const json_t *class, json_t *pod_spec)
     if (overhead != NULL)
         (void)ensure(pod_spec, "overhead", json_deep_copy(overhead));
     if (selector != NULL)
-        (void)json_object_update_missing(ensure(pod_spec, "nodeSelector", json_object()), selector);
+        json_object_update_missing(ensure(pod_spec, "nodeSelector", json_object()), selector);
     JSON_ARRAY_FOREACH (toleration, tolerations) {
         json_t *own = ensure(pod_spec, "tolerations", json_array());
         if (!json_list_has_value(own, toleration))
-            (void)json_array_append(own, toleration);
+            json_array_append(own, toleration);
     }
 }
 

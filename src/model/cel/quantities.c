@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "library.h"
 
 #define MANTISSA_LIMIT ((__int128)1000000000000000000 * 1000000000000000000)
@@ -168,8 +169,8 @@ static struct cel_value as_double(const struct cel_call *call)
     const struct cel_quantity *quantity = &call->arguments[0].quantity;
     const __int128 half = 1000000000000000000, digits = magnitude(*quantity->mantissa);
     char text[64];
-    snprintf(text, sizeof(text), "%s%lld%018llde%d", *quantity->mantissa < 0 ? "-" : "",
-             (long long)(digits / half), (long long)(digits % half), quantity->exponent);
+    TEXT_FORMAT(text, "%s%lld%018llde%d", *quantity->mantissa < 0 ? "-" : "",
+                (long long)(digits / half), (long long)(digits % half), quantity->exponent);
     return CEL_DOUBLE_OF(strtod(text, NULL));
 }
 

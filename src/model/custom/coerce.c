@@ -16,7 +16,7 @@ static void drop_unknown(struct model_checker *checker, json_t *object,
 {
     if (checker != NULL)
         model_check_report(checker, path, MODEL_REASON_UNKNOWN_FIELD, "unknown field");
-    (void)json_object_del(object, path->key);
+    json_object_del(object, path->key);
 }
 
 static void prune_metadata(struct model_checker *checker, json_t *metadata,
@@ -30,7 +30,7 @@ static void prune_metadata(struct model_checker *checker, json_t *metadata,
         if (model_schema_find(&model_schema_object_meta, name) == NULL)
             drop_unknown(checker, metadata, MODEL_PATH_KEY(path, name));
         else if (json_is_null(value))
-            (void)json_object_del(metadata, name);
+            json_object_del(metadata, name);
     }
 }
 
@@ -116,7 +116,7 @@ static void default_members(const json_t *schema, json_t *object, struct allowan
     {
         allowance->steps_left -= 16 + (int64_t)strlen(name) / 8;
         if (json_object_get(member, "default") != NULL && json_object_get(object, name) == NULL)
-            (void)json_object_set_new(object, name, default_for(member, NULL, allowance));
+            json_object_set_new(object, name, default_for(member, NULL, allowance));
     }
     json_object_foreach_safe(object, next, name, member)
     {
@@ -125,7 +125,7 @@ static void default_members(const json_t *schema, json_t *object, struct allowan
         if (replacement != NULL)
             model_json_put(object, name, member = replacement);
         if (member_schema != NULL && json_is_null(member) && !schema_has(member_schema, "nullable"))
-            (void)json_object_del(object, name);
+            json_object_del(object, name);
         else
             add_defaults(member_schema, member, allowance);
     }
@@ -139,7 +139,7 @@ static void add_defaults(const json_t *schema, json_t *value, struct allowance *
         default_members(schema, value, allowance);
     for (size_t i = 0; i < json_array_size(value); i++) {
         const json_t *items = json_object_get(schema, "items");
-        (void)json_array_set_new(value, i, default_for(items, json_array_get(value, i), allowance));
+        json_array_set_new(value, i, default_for(items, json_array_get(value, i), allowance));
         add_defaults(items, json_array_get(value, i), allowance);
     }
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "structural.h"
@@ -176,7 +177,7 @@ static const char *type_at(const json_t *schema, const char *path)
     char name[MODEL_NAME_CHARS_MAX + 1];
     for (size_t length = 0; *path == '.'; path += 1 + length) {
         length = strcspn(path + 1, ".");
-        (void)snprintf(name, sizeof(name), "%.*s", (int)length, path + 1);
+        TEXT_FORMAT(name, "%.*s", (int)length, path + 1);
         schema = schema_member(schema, name);
     }
     return *path == '\0' ? schema_text(schema, "type") : "";

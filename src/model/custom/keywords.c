@@ -160,8 +160,8 @@ static void decode_nested(struct model_checker *checker, enum keyword_type type,
             structural_decode(checker, json_array_get(value, i), MODEL_PATH_INDEX(path, i));
     } else if (type == KEYWORD_RULES) {
         json_auto_t *checked = model_check_field(checker, &rules, value, path);
-        (void)json_array_clear(value);
-        (void)json_array_extend(value, checked);
+        json_array_clear(value);
+        json_array_extend(value, checked);
     } else if (type >= KEYWORD_SCHEMA && json_is_object(value)) {
         structural_decode(checker, value, path);
     }
@@ -188,7 +188,7 @@ void structural_decode(struct model_checker *checker, json_t *schema, const stru
                                expected, model_json_type_name(value));
         if (keyword == NULL || expected != NULL || json_is_null(value) ||
             (!keyword->keeps_empty && is_empty(value)))
-            (void)json_object_del(schema, name);
+            json_object_del(schema, name);
         else
             decode_nested(checker, keyword->type, value, at);
     }

@@ -118,7 +118,7 @@ static void remove_descriptions(json_t *schema)
 {
     if (!json_is_object(schema))
         return;
-    (void)json_object_del(schema, "description");
+    json_object_del(schema, "description");
     remove_descriptions(json_object_get(schema, "items"));
     remove_descriptions(json_object_get(schema, "additionalProperties"));
     JSON_OBJECT_FOREACH (name, property, json_object_get(schema, "properties"))

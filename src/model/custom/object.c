@@ -48,8 +48,8 @@ static json_t *coerce(struct model_checker *checker, const struct model_custom_w
 {
     struct error error = ERROR_INIT;
     json_auto_t *content = model_json_require(json_copy(write->document));
-    (void)json_object_del(content, "metadata");
-    (void)json_object_del(content, "shoal");
+    json_object_del(content, "metadata");
+    json_object_del(content, "shoal");
     json_t *object = copy_value(content);
     structural_prune(checker, write->version->schema, true, object, MODEL_PATH_ROOT);
     if (!structural_default(write->version->schema, object))
@@ -87,7 +87,7 @@ static void add_metadata(struct model_checker *checker, const struct model_custo
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "apiVersion"),
                            MODEL_REASON_INVALID, "must be %s, as in the URL",
                            write->version->api_version);
-    (void)json_object_update(object, head);
+    json_object_update(object, head);
 }
 
 int model_custom_load(const struct model_custom_write *write, const char *namespace_default,
@@ -100,8 +100,8 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
     json_auto_t *object = coerce(&checker, write);
     add_metadata(&checker, write, object);
     if (version->has_status) { /* The write leaves the status as it is. */
-        (void)json_object_del(object, "status");
-        (void)json_object_set(object, "status", json_object_get(write->old, "status"));
+        json_object_del(object, "status");
+        json_object_set(object, "status", json_object_get(write->old, "status"));
     }
     if (!write->skips_schema)
         structural_validate(&checker, version->schema, object, write->old, MODEL_PATH_ROOT,
@@ -110,7 +110,7 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
     if (version->has_rules && !write->skips_schema)
         rules_validate(&checker, version->schema, object, write->old);
     if (version->has_status)
-        (void)json_object_del(object, "status");
+        json_object_del(object, "status");
     else
         check_replicas(&checker, version, object, "statusReplicasPath");
     model_check_finish_object(
@@ -124,9 +124,9 @@ static void check_status_rules(struct model_checker *checker,
                                const struct model_custom_write *write, json_t *status)
 {
     json_auto_t *object = model_json_require(json_copy((json_t *)(uintptr_t)write->old));
-    (void)json_object_del(object, "shoal");
-    (void)json_object_del(object, "status");
-    (void)json_object_set(object, "status", status);
+    json_object_del(object, "shoal");
+    json_object_del(object, "status");
+    json_object_set(object, "status", status);
     rules_validate(checker, write->version->schema, object, write->old);
 }
 
@@ -158,7 +158,7 @@ void model_custom_prune(const struct model_custom_version *version, json_t *obje
     json_t *extension = json_incref(json_object_get(object, "shoal"));
     model_json_put(object, "apiVersion", json_string(version->api_version));
     structural_prune(NULL, version->schema, true, object, MODEL_PATH_ROOT);
-    (void)json_object_set_new(object, "shoal", extension);
+    json_object_set_new(object, "shoal", extension);
 }
 
 void model_custom_complete(const struct model_custom_version *version, json_t *object)
@@ -199,7 +199,7 @@ bool model_custom_origin(struct bytes body, struct model_owner *ret_definition)
         !model_uid_parse(uid, ret_definition->uid) ||
         !model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name))
         return false;
-    (void)model_key_format(&key, ret_definition->key);
+    model_key_format(&key, ret_definition->key);
     return true;
 }
 
@@ -210,6 +210,6 @@ bool model_custom_cluster_key(const char *key, char ret_text[static MODEL_KEY_TE
         parsed.namespace_name[0] == '\0')
         return false;
     parsed.namespace_name[0] = '\0';
-    (void)model_key_format(&parsed, ret_text);
+    model_key_format(&parsed, ret_text);
     return true;
 }

@@ -28,7 +28,7 @@ json_t *model_review_request(const struct model_definition *definition, const ch
     json_t *sent = model_json_require(json_array());
     JSON_ARRAY_FOREACH (item, objects) {
         json_t *object = model_json_require(json_copy(item));
-        (void)json_object_del(object, "shoal");
+        json_object_del(object, "shoal");
         model_json_push(sent, object);
     }
     return model_json_require(json_pack("{s:s, s:s, s:{s:s, s:s, s:o}}", "kind", "ConversionReview",
@@ -55,13 +55,13 @@ static int take_map(json_t *metadata, const json_t *converted, const char *name,
     int result = 0;
     if (given == NULL || json_is_null(given) ||
         (json_is_object(given) && json_object_size(given) == 0)) {
-        (void)json_object_del(metadata, name);
+        json_object_del(metadata, name);
         return 0;
     }
     if (json_equal(given, json_object_get(metadata, name)))
         return 0;
     model_checker_init(&checker, NULL, NULL, 0, &issues);
-    (void)json_object_set_new(
+    json_object_set_new(
         metadata, name,
         model_check_field(&checker, model_schema_find(&model_schema_object_meta, name), given,
                           MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"), name)));
@@ -89,10 +89,9 @@ static int accept_object(const json_t *original, const char *api_version, json_t
     int result = take_map(metadata, given, "labels", error);
     if (result == 0)
         result = take_map(metadata, given, "annotations", error);
-    (void)json_object_set_new(converted, "metadata", metadata);
-    (void)json_object_del(converted, "shoal");
-    (void)json_object_set_new(converted, "shoal",
-                              model_json_copy(json_object_get(original, "shoal")));
+    json_object_set_new(converted, "metadata", metadata);
+    json_object_del(converted, "shoal");
+    json_object_set_new(converted, "shoal", model_json_copy(json_object_get(original, "shoal")));
     return result;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "rules.h"
 
 #define REPORT(walk, path, reason, ...)                                                            \
@@ -168,8 +169,7 @@ static void check_cost(struct walk *walk, const char *what, double cost, double 
     if (cost <= cost_max)
         return;
     if (cost <= 100 * cost_max)
-        (void)snprintf(factor, sizeof(factor), "%.*f", cost < 1.5 * cost_max ? 6 : 1,
-                       cost / cost_max);
+        TEXT_FORMAT(factor, "%.*f", cost < 1.5 * cost_max ? 6 : 1, cost / cost_max);
     REPORT(walk, path, FORBIDDEN,
            "Forbidden: %s exceeds budget by factor of %sx (try simplifying the rule, or adding "
            "maxItems, "

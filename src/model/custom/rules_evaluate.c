@@ -206,8 +206,8 @@ static const struct rule *compiled(struct walk *walk, const struct subject *subj
         rule_new(spec, subject->schema, subject->path->parent == NULL, walk->budget);
     rule->next = walk->rules;
     walk->rules = rule;
-    (void)json_object_setn_new_nocheck(walk->addresses, (const char *)&spec, sizeof(void *),
-                                       json_integer((json_int_t)(uintptr_t)rule));
+    json_object_setn_new_nocheck(walk->addresses, (const char *)&spec, sizeof(void *),
+                                 json_integer((json_int_t)(uintptr_t)rule));
     return rule;
 }
 

@@ -216,7 +216,7 @@ static char *identity_of(struct validation *validation, const json_t *schema, co
     JSON_ARRAY_FOREACH (entry, names) {
         const char *name = json_text(entry);
         *validation->steps_left -= 8;
-        (void)json_object_set(keys, name, json_object_get(item, name));
+        json_object_set(keys, name, json_object_get(item, name));
     }
     return dump(validation, keys);
 }

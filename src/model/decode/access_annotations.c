@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "forward_auth.h"
 #include "model/decode/ingress.h"
 #include "schema/tables.h"
@@ -29,7 +30,7 @@ static size_t parse_ranges(const char *text, struct cidr *ret_ranges)
         struct error ignored = ERROR_INIT;
         text += strspn(text, spaces);
         size_t length = strspn(text, "0123456789abcdefABCDEF.:/");
-        (void)snprintf(item, sizeof(item), "%.*s", (int)length, text);
+        TEXT_FORMAT(item, "%.*s", (int)length, text);
         if (length >= sizeof(item) || cidr_parse(item, &range, &ignored) < 0)
             return 0;
         if (ret_ranges != NULL)
@@ -223,12 +224,11 @@ static void note_problem(void *context, const char *key, enum model_reason reaso
 {
     struct decoding *decoding = context;
     char text[512];
-    (void)reason;
     if (decoding->access.is_closed)
         return;
     decoding->access.is_closed =
         !string_has_prefix(key, KEY("limit-")) && strcmp(key, KEY("satisfy")) != 0;
-    (void)snprintf(text, sizeof(text), "the annotation %.200s %s", key, message);
+    TEXT_FORMAT(text, "the annotation %.200s %s", key, message);
     decoding->access.problem = derive_text(decoding->decoder, text);
 }
 

@@ -6,6 +6,7 @@
 #include "base/cidr.h"
 #include "base/integer.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "derive.h"
 #include "model/encoding/json_field.h"
 
@@ -23,8 +24,8 @@ uint32_t model_ipv4_parse(const char *text)
 
 const char *model_ipv4_format(uint32_t ip, char text[static MODEL_IPV4_TEXT_BYTES])
 {
-    (void)snprintf(text, MODEL_IPV4_TEXT_BYTES, "%u.%u.%u.%u", ip >> 24, ip >> 16 & 255,
-                   ip >> 8 & 255, ip & 255);
+    snprintf(text, MODEL_IPV4_TEXT_BYTES, "%u.%u.%u.%u", ip >> 24, ip >> 16 & 255, ip >> 8 & 255,
+             ip & 255);
     return text;
 }
 
@@ -36,7 +37,7 @@ bool model_ipv4_range_parse(const char *text, struct number_range *ret_range)
     size_t length = strcspn(text, "-/");
     if (length >= sizeof(first))
         return false;
-    (void)snprintf(first, sizeof(first), "%.*s", (int)length, text);
+    TEXT_FORMAT(first, "%.*s", (int)length, text);
     uint32_t ip = model_ipv4_parse(first);
     *ret_range = (struct number_range){ip, ip};
     if (ip == 0 || (text[length] == '/' && cidr_parse(text, &cidr, &ignored) < 0))
@@ -109,9 +110,9 @@ void model_service_set_floating_annotation(json_t *service, const char *value)
     json_t *metadata = json_object_get(service, "metadata");
     const json_t *given = json_object_get(metadata, "annotations");
     if (given == NULL || json_is_null(given))
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(metadata, "annotations"),
-                              MODEL_ANNOTATION_FLOATING_ADDRESS, json_string(value));
+        json_object_set_new(metadata, "annotations", json_object());
+    json_object_set_new(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_FLOATING_ADDRESS,
+                        json_string(value));
 }
 
 void model_service_set_floating_ip(json_t *service, uint32_t ip)
@@ -120,6 +121,6 @@ void model_service_set_floating_ip(json_t *service, uint32_t ip)
     if (ip != 0)
         model_service_set_floating_annotation(service, model_ipv4_format(ip, text));
     else
-        (void)json_object_del(field_at(service, "metadata.annotations"),
-                              MODEL_ANNOTATION_FLOATING_ADDRESS);
+        json_object_del(field_at(service, "metadata.annotations"),
+                        MODEL_ANNOTATION_FLOATING_ADDRESS);
 }

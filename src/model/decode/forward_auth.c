@@ -7,6 +7,7 @@
 
 #include "base/address.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "model/decode/ingress.h"
 #include "schema/tables.h"
 #include "validation/formats.h"
@@ -35,9 +36,8 @@ static void find_auth_service(struct auth_url *url)
     if (second == NULL ||
         (strcmp(second, ".svc") != 0 && strcmp(second, ".svc.cluster.local") != 0))
         return;
-    (void)snprintf(url->service, sizeof(url->service), "%.*s", (int)(first - url->host), url->host);
-    (void)snprintf(url->namespace_name, sizeof(url->namespace_name), "%.*s",
-                   (int)(second - first - 1), first + 1);
+    TEXT_FORMAT(url->service, "%.*s", (int)(first - url->host), url->host);
+    TEXT_FORMAT(url->namespace_name, "%.*s", (int)(second - first - 1), first + 1);
 }
 
 static bool parse_auth_url(const char *text, struct auth_url *ret_url)
@@ -51,11 +51,11 @@ static bool parse_auth_url(const char *text, struct auth_url *ret_url)
         return false;
     text = strchr(text, ':') + strlen("://");
     size_t length = strcspn(text, ":/");
-    (void)snprintf(url->host, sizeof(url->host), "%.*s", (int)length, text);
+    TEXT_FORMAT(url->host, "%.*s", (int)length, text);
     text += length;
     if (*text == ':') {
         length = strspn(++text, "0123456789");
-        (void)snprintf(url->port, sizeof(url->port), "%.*s", (int)length, text);
+        TEXT_FORMAT(url->port, "%.*s", (int)length, text);
         if (length == 0 || length > 5 || text[0] == '0' || strtoul(text, NULL, 10) > UINT16_MAX)
             return false;
         text += length;
@@ -93,7 +93,7 @@ bool model_is_signin_url(const char *text)
     if (text[0] == '\0' || strlen(text) > AUTH_VALUE_BYTES_MAX)
         return false;
     while (*(text += strspn(text, AUTH_URL)) == '$') {
-        (void)snprintf(name, sizeof(name), "%.*s", (int)strspn(text + 1, AUTH_NAME "_"), text + 1);
+        TEXT_FORMAT(name, "%.*s", (int)strspn(text + 1, AUTH_NAME "_"), text + 1);
         if (!string_in_list(name, variables))
             return false;
         text++;
@@ -151,7 +151,7 @@ static const char *auth_annotation(const struct model_pairs *annotations, const 
                                    const char *missing)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), MODEL_INGRESS_ANNOTATION "%s", name);
+    TEXT_FORMAT(key, MODEL_INGRESS_ANNOTATION "%s", name);
     const char *value = model_pairs_get(annotations, key);
     return value != NULL ? value : missing;
 }

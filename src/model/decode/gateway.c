@@ -65,7 +65,7 @@ bool model_ingress_name(const char *key, char ret_name[static MODEL_INGRESS_NAME
                                                           : built_in[parsed.kind];
     if (prefix == NULL)
         return false;
-    (void)snprintf(ret_name, MODEL_INGRESS_NAME_BYTES, "%.10s%s", prefix, parsed.name);
+    snprintf(ret_name, MODEL_INGRESS_NAME_BYTES, "%.10s%s", prefix, parsed.name);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "access_annotations.h"
+#include "base/text.h"
 #include "derive.h"
 #include "validation/foreign_annotations.h"
 
@@ -72,7 +73,7 @@ bool model_ingress_percent(const char *text, uint32_t *ret_percent)
 static const char *annotation(const struct model_pairs *annotations, const char *name)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), MODEL_INGRESS_ANNOTATION "%s", name);
+    TEXT_FORMAT(key, MODEL_INGRESS_ANNOTATION "%s", name);
     return model_pairs_get(annotations, key);
 }
 

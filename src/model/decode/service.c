@@ -63,8 +63,8 @@ static void append_trimmed(json_t *list, const char *text, size_t size_bytes)
     while (size_bytes > 0 && strchr(SPACES, text[size_bytes - 1]) != NULL)
         size_bytes--;
     const size_t skipped_bytes = size_bytes > 0 ? strspn(text, SPACES) : 0;
-    (void)json_array_append_new(
-        list, json_stringn_nocheck(text + skipped_bytes, size_bytes - skipped_bytes));
+    json_array_append_new(list,
+                          json_stringn_nocheck(text + skipped_bytes, size_bytes - skipped_bytes));
 }
 
 /* Splits a list at its commas, into at most `count_max` items. A blank list has none. */

@@ -55,8 +55,8 @@ const char *model_service_range_format(struct number_range range,
                                        char text[static MODEL_SERVICE_RANGE_TEXT_BYTES])
 {
     char network[MODEL_IPV4_TEXT_BYTES];
-    (void)snprintf(text, MODEL_SERVICE_RANGE_TEXT_BYTES, "%s/%u",
-                   model_ipv4_format(range.first, network), model_service_range_bits(range));
+    snprintf(text, MODEL_SERVICE_RANGE_TEXT_BYTES, "%s/%u", model_ipv4_format(range.first, network),
+             model_service_range_bits(range));
     return text;
 }
 

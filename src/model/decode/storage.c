@@ -20,7 +20,7 @@ json_t *model_access_modes_encode(struct kube_access_mode_list modes)
 {
     json_t *names = modes.count > 0 ? json_array() : NULL;
     KUBE_FOREACH (mode, modes)
-        (void)json_array_append_new(names, json_string(kube_access_mode_names[mode]));
+        json_array_append_new(names, json_string(kube_access_mode_names[mode]));
     return names;
 }
 

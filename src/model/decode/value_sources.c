@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "model/pod/config_refs.h"
 
 const char *model_arena_join(struct model_arena *arena, const char *first, const char *second)
@@ -47,8 +48,7 @@ static void add_token(struct file_list *list,
                       const struct kube_service_account_token_projection *token, uint32_t mode)
 {
     char prefix[64];
-    (void)snprintf(prefix, sizeof(prefix), MODEL_CONFIG_TOKENS "%" PRIu64 "/",
-                   token->expiration_seconds);
+    TEXT_FORMAT(prefix, MODEL_CONFIG_TOKENS "%" PRIu64 "/", token->expiration_seconds);
     const struct model_value value = {.object =
                                           model_arena_join(list->arena, prefix, token->audience),
                                       .key = MODEL_CONFIG_TOKEN_KEY};

@@ -49,7 +49,6 @@ void model_cell_age(const json_t *object, struct model_cell *cell)
 
 void model_cell_unset(const json_t *object, struct model_cell *cell)
 {
-    (void)object;
     buf_append_text(&cell->text, "<unset>");
 }
 

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "model/validation/name.h"
 #include "model/validation/suggest.h"
@@ -146,8 +147,8 @@ static const char *abbreviate(const char *name, size_t chars_max, char *text)
 {
     const size_t size_bytes = strlen(name), suffix_chars = 1 + 2 * 16;
     const struct bytes start = utf8_prefix(name, chars_max - suffix_chars);
-    (void)snprintf(text, chars_max + 1, "%.*s%%%016" PRIx64 "%016" PRIx64, (int)start.size_bytes,
-                   name, hash64(name, size_bytes, 0), hash64(name, size_bytes, 1));
+    snprintf(text, chars_max + 1, "%.*s%%%016" PRIx64 "%016" PRIx64, (int)start.size_bytes, name,
+             hash64(name, size_bytes, 0), hash64(name, size_bytes, 1));
     return text;
 }
 
@@ -195,7 +196,7 @@ bool model_key_of_custom(struct model_key *key, const char *api_version, const c
                          const char *namespace_name, const char *name)
 {
     char group[MODEL_NAME_CHARS_MAX + 1], type[MODEL_KEY_TYPE_CHARS_MAX + 1];
-    (void)snprintf(group, sizeof(group), "%.*s", (int)strcspn(api_version, "/"), api_version);
+    TEXT_FORMAT(group, "%.*s", (int)strcspn(api_version, "/"), api_version);
     return model_group_is_custom(group) && kind[0] != '\0' && strpbrk(kind, "./") == NULL &&
            set_custom(key, model_key_type(group, kind, type), namespace_name, name);
 }
@@ -216,7 +217,7 @@ bool model_key_of(struct model_key *key, const struct model_kind_info *info,
         return false;
     *key = (struct model_key){.kind = info->kind};
     if (info->is_custom)
-        (void)snprintf(key->type, sizeof(key->type), "%s", info->key_type);
+        TEXT_COPY(key->type, info->key_type);
     memcpy(key->namespace_name, namespace_name, namespace_count);
     memcpy(key->name, name, name_count);
     return true;
@@ -253,10 +254,10 @@ const char *model_key_prefix(const struct model_kind_info *info, const char *nam
                              char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     const char *group = info->key_type != NULL ? "" : info->group;
-    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s%s/%s%s",
-                   info->key_type != NULL ? info->key_type : info->plural,
-                   group[0] != '\0' ? "." : "", group, namespace_name != NULL ? namespace_name : "",
-                   namespace_name != NULL ? "/" : "");
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s%s/%s%s",
+             info->key_type != NULL ? info->key_type : info->plural, group[0] != '\0' ? "." : "",
+             group, namespace_name != NULL ? namespace_name : "",
+             namespace_name != NULL ? "/" : "");
     return text;
 }
 

@@ -14,8 +14,8 @@ static void rename_member(json_t *object, const char *before, const char *after)
     json_t *value = json_object_get(object, before);
     if (value == NULL || json_object_get(object, after) != NULL)
         return;
-    (void)json_object_set(object, after, value);
-    (void)json_object_del(object, before);
+    json_object_set(object, after, value);
+    json_object_del(object, before);
 }
 
 /* ---- Apps: the selector defaulted to the template's labels */
@@ -25,7 +25,7 @@ static void update_selector(json_t *object)
     json_t *spec = json_object_get(object, "spec");
     json_t *labels = field_at(spec, "template.metadata.labels");
     /* Drop templateGeneration, a counter that the server managed. */
-    (void)json_object_del(spec, "templateGeneration");
+    json_object_del(spec, "templateGeneration");
     if (json_is_object(spec) && json_object_get(spec, "selector") == NULL && labels != NULL)
         model_json_put(
             spec, "selector",
@@ -48,8 +48,8 @@ static void update_backend(json_t *backend)
         model_json_put(service, "port",
                        model_json_require(
                            json_pack("{s:O}", json_is_integer(port) ? "number" : "name", port)));
-    (void)json_object_del(backend, "serviceName");
-    (void)json_object_del(backend, "servicePort");
+    json_object_del(backend, "serviceName");
+    json_object_del(backend, "servicePort");
     model_json_put(backend, "service", service);
 }
 
@@ -85,7 +85,7 @@ static void update_metrics(json_t *object)
             model_json_put(resource, "target",
                            model_json_require(json_pack("{s:s, s:O}", "type", targets[j][2],
                                                         targets[j][1], value)));
-            (void)json_object_del(resource, targets[j][0]);
+            json_object_del(resource, targets[j][0]);
         }
     }
 }

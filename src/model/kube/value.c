@@ -114,6 +114,6 @@ json_t *model_pairs_json(const struct model_pairs *pairs)
 {
     json_t *object = json_object();
     KUBE_FOREACH (pair, *pairs)
-        (void)json_object_set_new(object, pair.key, json_string(pair.value));
+        json_object_set_new(object, pair.key, json_string(pair.value));
     return object;
 }

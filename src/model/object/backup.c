@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/key_namespace.h"
@@ -105,9 +106,9 @@ json_t *model_backup_record_encode(const struct model_backup_record *record)
         json_int_t number = 0;
         if (fields[i].text_bytes == 0)
             memcpy(&number, field, sizeof(number));
-        (void)json_object_set_new(json, fields[i].name,
-                                  fields[i].text_bytes > 0 ? model_backup_text(field)
-                                                           : json_integer(number));
+        json_object_set_new(json, fields[i].name,
+                            fields[i].text_bytes > 0 ? model_backup_text(field)
+                                                     : json_integer(number));
     }
     return json;
 }
@@ -120,7 +121,7 @@ void model_backup_record_decode(struct bytes body, struct model_backup_record *r
         char *field = (char *)ret_record + fields[i].offset_bytes;
         int64_t number = field_number(json, fields[i].name, 0);
         if (fields[i].text_bytes > 0)
-            (void)snprintf(field, fields[i].text_bytes, "%s", field_text(json, fields[i].name));
+            snprintf(field, fields[i].text_bytes, "%s", field_text(json, fields[i].name));
         else
             memcpy(field, &number, sizeof(number));
     }
@@ -220,7 +221,7 @@ void model_backup_end(enum model_backup_task task, const char *failure,
         return;
     record->failed_task = task;
     record->failures_count = failure != NULL ? record->failures_count + 1 : 0;
-    (void)snprintf(record->error, sizeof(record->error), "%s", failure != NULL ? failure : "");
+    TEXT_COPY(record->error, failure != NULL ? failure : "");
 }
 
 /* ---- Checks */

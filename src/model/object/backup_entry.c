@@ -64,13 +64,13 @@ bool model_entry_merge_node(json_t *node, const json_t *saved, bool overwrites, 
                                .kept = kept};
     JSON_OBJECT_FOREACH (name, value, field_at(saved, "metadata.labels"))
         if (takes_saved(&merge, name, json_object_get(labels, name), value))
-            (void)json_object_set(labels, name, value);
+            json_object_set(labels, name, value);
     JSON_ARRAY_FOREACH (taint, field_at(saved, "spec.taints")) {
         size_t at = find_taint(taints, taint);
         if (!takes_saved(&merge, field_text(taint, "key"), json_array_get(taints, at), taint))
             continue;
-        (void)json_array_remove(taints, at);
-        (void)json_array_append(taints, taint);
+        json_array_remove(taints, at);
+        json_array_append(taints, taint);
     }
     return merge.has_changed;
 }
@@ -88,6 +88,6 @@ json_t *model_entry_select_tokens(const json_t *credential, const json_t *other,
     json_t *tokens = json_array();
     JSON_ARRAY_FOREACH (token, field_at(credential, "tokens"))
         if (json_list_has_value(field_at(other, "tokens"), token) == are_shared)
-            (void)json_array_append(tokens, token);
+            json_array_append(tokens, token);
     return tokens;
 }

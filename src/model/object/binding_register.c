@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -16,7 +17,7 @@
 
 const char *model_binding_register(const char *key, char text[static MODEL_BINDING_REGISTER_BYTES])
 {
-    (void)snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume%s", key + strcspn(key, "/"));
+    snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume%s", key + strcspn(key, "/"));
     return text;
 }
 
@@ -39,13 +40,12 @@ bool model_binding_register_key(struct bytes name,
     if (!take_rest(name, rest) || strchr(rest, '/') == NULL)
         return false;
     if (name.size_bytes <= MODEL_BINDING_KEY_CHARS_MAX)
-        (void)snprintf(ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s",
-                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
+        snprintf(ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s",
+                 (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
     else
-        (void)snprintf(
-            ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s#%016" PRIx64 "%016" PRIx64,
-            (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
-            hash64(name.data, name.size_bytes, 1), hash64(name.data, name.size_bytes, 2));
+        snprintf(ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s#%016" PRIx64 "%016" PRIx64,
+                 (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
+                 hash64(name.data, name.size_bytes, 1), hash64(name.data, name.size_bytes, 2));
     return true;
 }
 
@@ -60,10 +60,8 @@ bool model_binding_holder(struct bytes key, struct bytes value,
     bool valid =
         model_uid_parse(field_text(json, in_claim_register ? "claim" : "uid"), ret_holder->uid);
     if (!in_claim_register)
-        (void)snprintf(rest, sizeof(rest), "%s/%s", field_text(json, "namespace"),
-                       field_text(json, "name"));
+        TEXT_FORMAT(rest, "%s/%s", field_text(json, "namespace"), field_text(json, "name"));
     rest[strchr(rest, '/') != NULL ? strcspn(rest, "#") : 0] = '\0';
-    (void)snprintf(ret_holder->key_prefix, sizeof(ret_holder->key_prefix),
-                   "persistentvolumeclaims/%.320s", rest);
+    TEXT_FORMAT(ret_holder->key_prefix, "persistentvolumeclaims/%.320s", rest);
     return valid;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -29,7 +30,7 @@ static const char *parse_step(const char *at, struct model_canary_step *ret_step
         size_t length = strcspn(++at, ", ");
         if (length >= sizeof(pause))
             return NULL;
-        (void)snprintf(pause, sizeof(pause), "%.*s", (int)length, at);
+        TEXT_FORMAT(pause, "%.*s", (int)length, at);
         if (duration_parse(pause, &ret_step->pause_ms, &ignored) < 0)
             return NULL;
         at += length;
@@ -74,8 +75,8 @@ size_t model_canary_step_at(const struct model_canary_steps *steps, uint32_t wei
 struct model_key model_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16])
 {
     struct model_key key = {.kind = MODEL_KIND_CANARYPROGRESS};
-    (void)snprintf(key.namespace_name, sizeof(key.namespace_name), "%s", namespace_name);
-    (void)model_uid_format(uid, key.name);
+    TEXT_COPY(key.namespace_name, namespace_name);
+    model_uid_format(uid, key.name);
     return key;
 }
 

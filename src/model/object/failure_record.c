@@ -19,7 +19,7 @@ const char *model_failure_key(const char *owner_key, const uint8_t uid[static 16
     key.name[FAILURE_OWNER_CHARS_MAX] = '\0';
     model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
     const size_t chars = strlen(key.name);
-    (void)snprintf(key.name + chars, sizeof(key.name) - chars, ".failures");
+    snprintf(key.name + chars, sizeof(key.name) - chars, ".failures");
     return model_key_format(&key, text);
 }
 
@@ -27,11 +27,10 @@ json_t *model_failure_document(const char *key, json_t *fields)
 {
     struct model_key parsed;
     if (model_key_parse(key, &parsed))
-        (void)json_object_update_new(fields,
-                                     json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion",
-                                               model_kind_jobprogress.api_version, "kind",
-                                               model_kind_jobprogress.name, "metadata", "name",
-                                               parsed.name, "namespace", parsed.namespace_name));
+        json_object_update_new(fields, json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion",
+                                                 model_kind_jobprogress.api_version, "kind",
+                                                 model_kind_jobprogress.name, "metadata", "name",
+                                                 parsed.name, "namespace", parsed.namespace_name));
     return fields;
 }
 

@@ -98,8 +98,8 @@ void model_deletion_release(struct bytes body, const char *finalizer, struct buf
            *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
     if (json_list_has(finalizers, finalizer))
-        (void)json_array_remove(finalizers, json_list_index(finalizers, finalizer));
+        json_array_remove(finalizers, json_list_index(finalizers, finalizer));
     if (json_array_size(finalizers) == 0)
-        (void)json_object_del(metadata, "finalizers");
+        json_object_del(metadata, "finalizers");
     model_json_dump_into(object, ret_body);
 }

@@ -42,7 +42,7 @@ static bool same_map(struct bytes a, struct bytes b, const char *name)
     json_t *maps[] = {slice_parse(slice_member(slice_from_member(a, "metadata"), name)),
                       slice_parse(slice_member(slice_from_member(b, "metadata"), name))};
     for (size_t i = 0; i < 2; i++)
-        (void)json_object_del(maps[i], MODEL_ANNOTATION_REVISION);
+        json_object_del(maps[i], MODEL_ANNOTATION_REVISION);
     bool same =
         json_object_size(maps[0]) + json_object_size(maps[1]) == 0 || json_equal(maps[0], maps[1]);
     json_decref(maps[0]);
@@ -74,8 +74,8 @@ bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
         changed =
             field_number(before, "shoal.changes", 0) != field_number(after, "shoal.changes", 0);
     } else if (json_is_object(before) && json_is_object(after)) {
-        (void)json_object_del(before, "metadata");
-        (void)json_object_del(after, "metadata");
+        json_object_del(before, "metadata");
+        json_object_del(after, "metadata");
         changed = !json_equal(before, after);
     }
     return changed;

@@ -183,7 +183,6 @@ typedef void visitor(const struct implied *row, const char *key, const json_t *s
 
 static void add(const struct implied *row, const char *key, const json_t *stored, json_t *parent)
 {
-    (void)stored;
     json_t *value = json_object_get(parent, key) == NULL ? default_in(row, parent) : NULL;
     if (value != NULL)
         model_json_put(parent, key, value);
@@ -194,7 +193,7 @@ static void match(const struct implied *row, const char *key, const json_t *stor
     const json_t *was = json_object_get(stored, key), *is = json_object_get(parent, key);
     /* A default that was shown for the stored object is also dropped if it no longer applies. */
     if (was == NULL && is != NULL && (is_default(row, parent, is) || is_default(row, stored, is)))
-        (void)json_object_del(parent, key);
+        json_object_del(parent, key);
     else if (was != NULL && is == NULL && is_default(row, parent, was))
         model_json_put(parent, key, json_deep_copy(was));
 }

@@ -30,12 +30,12 @@ json_t *model_namespace_finalizers(const json_t *object)
 void model_namespace_set_finalizers(json_t *object, json_t *finalizers)
 {
     if (finalizers == NULL) {
-        (void)json_object_del(json_object_get(object, "spec"), "finalizers");
+        json_object_del(json_object_get(object, "spec"), "finalizers");
         return;
     }
     if (!json_is_object(json_object_get(object, "spec")))
-        (void)json_object_set_new(object, "spec", json_object());
-    (void)json_object_set_new(json_object_get(object, "spec"), "finalizers", finalizers);
+        json_object_set_new(object, "spec", json_object());
+    json_object_set_new(json_object_get(object, "spec"), "finalizers", finalizers);
 }
 
 size_t model_namespace_find_contents(const json_t *finalizers)

@@ -96,7 +96,7 @@ static void read_owner(struct bytes reference, const char *namespace_name,
     ret_owner->key[0] = '\0';
     if (info != NULL ? model_key_of(&key, info, info->namespaced ? namespace_name : "", name)
                      : model_key_of_custom(&key, api_version, kind, namespace_name, name))
-        (void)model_key_format(&key, ret_owner->key);
+        model_key_format(&key, ret_owner->key);
 }
 
 void model_progress_key(struct model_key *key, enum model_kind progress,
@@ -105,8 +105,7 @@ void model_progress_key(struct model_key *key, enum model_kind progress,
     char text[MODEL_UID_TEXT_BYTES];
     size_t chars = strlen(key->name);
     key->kind = progress;
-    (void)snprintf(key->name + chars, sizeof(key->name) - chars, ".%s",
-                   model_uid_format(uid, text));
+    snprintf(key->name + chars, sizeof(key->name) - chars, ".%s", model_uid_format(uid, text));
 }
 
 size_t model_owners_of(struct bytes canonical,
@@ -170,9 +169,9 @@ void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], st
         const char *text = model_json_text(json_array_get(references, i - 1), "uid");
         uint8_t other[16];
         if (text != NULL && model_uid_parse(text, other) && memcmp(other, uid, 16) == 0)
-            (void)json_array_remove(references, i - 1);
+            json_array_remove(references, i - 1);
     }
     if (references != NULL && json_array_size(references) == 0)
-        (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
+        json_object_del(json_object_get(object, "metadata"), "ownerReferences");
     model_json_dump_into(object, ret_body);
 }

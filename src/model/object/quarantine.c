@@ -20,6 +20,6 @@ bool model_quarantine_read(struct bytes body, char ret_key[static MODEL_KEY_TEXT
     json_auto_t *json = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
     bool valid = model_key_parse(field_text(json, "key"), &key);
     if (valid)
-        (void)model_key_format(&key, ret_key);
+        model_key_format(&key, ret_key);
     return valid;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
@@ -18,7 +19,7 @@
 
 static const char *format_id(uint64_t id, char text[static ID_TEXT_BYTES])
 {
-    (void)snprintf(text, ID_TEXT_BYTES, "%016" PRIx64, id);
+    snprintf(text, ID_TEXT_BYTES, "%016" PRIx64, id);
     return text;
 }
 
@@ -39,8 +40,8 @@ static bool build_key(enum model_kind kind, const char *claim_key,
     if (!model_key_parse(claim_key, &key))
         return false;
     key.kind = kind;
-    (void)snprintf(key.name, sizeof(key.name), "%s%s", model_uid_format(claim_uid, uid), suffix);
-    (void)model_key_format(&key, ret_key);
+    TEXT_FORMAT(key.name, "%s%s", model_uid_format(claim_uid, uid), suffix);
+    model_key_format(&key, ret_key);
     return true;
 }
 
@@ -64,14 +65,13 @@ static void put_message(json_t *json, const char *key, const char *message)
 {
     struct bytes text = utf8_prefix(message, MODEL_REPLICA_TEXT_BYTES - 1);
     if (text.size_bytes > 0)
-        (void)json_object_set_new(json, key,
-                                  json_stringn((const char *)text.data, text.size_bytes));
+        json_object_set_new(json, key, json_stringn((const char *)text.data, text.size_bytes));
 }
 
 static void put_nonzero(json_t *json, const char *key, uint64_t number)
 {
     if (number != 0)
-        (void)json_object_set_new(json, key, json_integer((json_int_t)number));
+        json_object_set_new(json, key, json_integer((json_int_t)number));
 }
 
 json_t *model_replication_encode(const struct model_replication *replication)
@@ -79,7 +79,7 @@ json_t *model_replication_encode(const struct model_replication *replication)
     char node[ID_TEXT_BYTES], group[ID_TEXT_BYTES];
     json_t *nodes = json_array();
     for (size_t i = 0; i < replication->nodes_count; i++)
-        (void)json_array_append_new(nodes, json_string(format_id(replication->nodes[i], node)));
+        json_array_append_new(nodes, json_string(format_id(replication->nodes[i], node)));
     json_t *json = model_json_require(json_pack(
         "{s:s, s:I, s:I, s:I, s:s, s:s, s:o}", "node", format_id(replication->node, node), "epoch",
         (json_int_t)replication->epoch, "replicas", (json_int_t)replication->replicas, "intervalMs",
@@ -96,10 +96,10 @@ json_t *model_failover_encode(const struct model_failover *failover)
     json_t *json = model_json_require(json_pack("{s:I, s:I}", "epoch", (json_int_t)failover->epoch,
                                                 "timeMs", (json_int_t)failover->wall_ms));
     if (failover->lost_ms != MODEL_LOST_UNKNOWN)
-        (void)json_object_set_new(json, "lostMs", json_integer((json_int_t)failover->lost_ms));
+        json_object_set_new(json, "lostMs", json_integer((json_int_t)failover->lost_ms));
     put_nonzero(json, "sinceMs", failover->since_wall_ms);
     if (failover->undoes_replacement)
-        (void)json_object_set_new(json, "undoesReplacement", json_true());
+        json_object_set_new(json, "undoesReplacement", json_true());
     return json;
 }
 
@@ -147,11 +147,11 @@ json_t *model_replica_encode(const struct model_replica *replica)
         put_message(json, "source", format_id(replica->source.node, node));
     put_nonzero(json, "sourceRevision", replica->source.revision);
     if (replica->failover.epoch != 0)
-        (void)json_object_set_new(json, "failover", model_failover_encode(&replica->failover));
+        json_object_set_new(json, "failover", model_failover_encode(&replica->failover));
     if (replica->failover.promoted.source != 0)
-        (void)json_object_set_new(json, "promoted", encode_promoted(&replica->failover.promoted));
+        json_object_set_new(json, "promoted", encode_promoted(&replica->failover.promoted));
     if (replica->is_full)
-        (void)json_object_set_new(json, "full", json_true());
+        json_object_set_new(json, "full", json_true());
     return json;
 }
 
@@ -171,7 +171,7 @@ bool model_replication_decode(const struct kube_volume_replication_spec *spec,
     for (size_t i = 0; i < spec->nodes.count && i < MODEL_REPLICA_NODES_MAX; i++)
         ret_replication->nodes[ret_replication->nodes_count++] =
             slice_text(spec->nodes.items[i], id, sizeof(id)) ? parse_id(id) : 0;
-    (void)snprintf(ret_replication->problem, sizeof(ret_replication->problem), "%s", spec->problem);
+    TEXT_COPY(ret_replication->problem, spec->problem);
     return ret_replication->node != 0 && ret_replication->interval_ms != 0;
 }
 
@@ -189,9 +189,9 @@ bool model_replica_decode(const struct kube_volume_replica_spec *spec,
         .failover = model_failover_decode(spec->failover),
     };
     ret_replica->failover.promoted = decode_promoted(spec->promoted);
-    (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s", spec->withheld);
-    (void)snprintf(ret_replica->node_name, sizeof(ret_replica->node_name), "%s", spec->node_name);
-    (void)snprintf(ret_replica->error, sizeof(ret_replica->error), "%s", spec->error);
+    TEXT_COPY(ret_replica->withheld, spec->withheld);
+    TEXT_COPY(ret_replica->node_name, spec->node_name);
+    TEXT_COPY(ret_replica->error, spec->error);
     return ret_replica->node != 0;
 }
 

@@ -103,9 +103,9 @@ json_t *model_revision_template(const json_t *object)
     json_t *template =
         json_deep_copy(field_at(object, is_patch ? "data.spec.template" : "spec.template"));
     json_t *labels = field_at(template, "metadata.labels");
-    (void)json_object_del(template, "$patch");
+    json_object_del(template, "$patch");
     if (!is_patch && labels != NULL)
-        (void)json_object_del(labels, model_kind_replicaset.revision_label);
+        json_object_del(labels, model_kind_replicaset.revision_label);
     return template;
 }
 

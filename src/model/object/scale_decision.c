@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -15,9 +16,9 @@ bool model_decision_name(const struct model_key *target,
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (model_kind_info(target->kind)->is_custom) { /* Its key is too long for a name. */
-        (void)model_key_format(target, key);
-        (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64,
-                       hash64(key, strlen(key), 0));
+        model_key_format(target, key);
+        snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64,
+                 hash64(key, strlen(key), 0));
         return true;
     }
     int length = snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s.%s",
@@ -34,7 +35,7 @@ bool model_decision_key(const char *target, char ret_key[static MODEL_KEY_TEXT_B
         !model_decision_name(&key, name) ||
         !model_key_set(&decision, MODEL_KIND_SCALEDECISION, key.namespace_name, name))
         return false;
-    (void)model_key_format(&decision, ret_key);
+    model_key_format(&decision, ret_key);
     return true;
 }
 
@@ -52,7 +53,7 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
         if (!model_key_set(&target, info->kind, decision.namespace_name,
                            decision.name + length + 1))
             return false;
-        (void)model_key_format(&target, ret_target);
+        model_key_format(&target, ret_target);
         return true;
     }
     return false;
@@ -118,16 +119,16 @@ void model_restore_idle_replicas(json_t *workload)
         return;
     const uint64_t stored = strtoull(text, NULL, 10);
     if (stored <= MODEL_REPLICAS_MAX && field_number(workload, "spec.replicas", 1) == 0)
-        (void)json_object_set_new(json_object_get(workload, "spec"), "replicas",
-                                  json_integer((json_int_t)stored));
-    (void)json_object_del(annotations, MODEL_ANNOTATION_IDLE_REPLICAS);
+        json_object_set_new(json_object_get(workload, "spec"), "replicas",
+                            json_integer((json_int_t)stored));
+    json_object_del(annotations, MODEL_ANNOTATION_IDLE_REPLICAS);
 }
 
 bool model_scale_target_is_custom(const json_t *reference)
 {
     const char *api_version = field_text(reference, "apiVersion");
     char group[MODEL_NAME_CHARS_MAX + 1];
-    (void)snprintf(group, sizeof(group), "%.*s", (int)strcspn(api_version, "/"), api_version);
+    TEXT_FORMAT(group, "%.*s", (int)strcspn(api_version, "/"), api_version);
     return model_group_is_custom(group);
 }
 

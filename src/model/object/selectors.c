@@ -199,7 +199,7 @@ static const char *field_value(const json_t *object, const char *name, bool is_c
         return json_is_true(value) ? "true" : "false";
     if (!json_is_integer(value))
         return json_is_string(value) ? field_text(object, path) : absent;
-    (void)snprintf(number, NUMBER_TEXT_BYTES, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
+    snprintf(number, NUMBER_TEXT_BYTES, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     return number;
 }
 
@@ -373,6 +373,6 @@ json_t *model_attributes_labels(struct bytes attributes)
     json_t *labels = model_json_require(json_object());
     for (const char *at = (const char *)attributes.data; *at != '\0';
          at = next_attribute(next_attribute(at)))
-        (void)json_object_set_new(labels, at, json_string(next_attribute(at)));
+        json_object_set_new(labels, at, json_string(next_attribute(at)));
     return labels;
 }

@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -70,9 +71,9 @@ bool model_source_copy_decode(const char *key, struct bytes body,
         return false;
     copy.state = (enum model_copy_state)state;
     memcpy(copy.name, name, (size_t)(dot - name));
-    (void)snprintf(copy.blob, sizeof(copy.blob), "%s", field_text(json, "blob"));
-    (void)snprintf(copy.listing, sizeof(copy.listing), "%s", field_text(json, "listing"));
-    (void)snprintf(copy.error, sizeof(copy.error), "%s", field_text(json, "error"));
+    TEXT_COPY(copy.blob, field_text(json, "blob"));
+    TEXT_COPY(copy.listing, field_text(json, "listing"));
+    TEXT_COPY(copy.error, field_text(json, "error"));
     *ret_copy = copy;
     return true;
 }

@@ -13,8 +13,7 @@
 const char *model_status_key(const char *namespace_name, const char *uid,
                              char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, MODEL_STATUS_PREFIX "%s/%s", namespace_name,
-                   uid);
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, MODEL_STATUS_PREFIX "%s/%s", namespace_name, uid);
     return text;
 }
 
@@ -33,8 +32,8 @@ const char *model_pod_record_key(const uint8_t uid[static 16],
                                  char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     char name[MODEL_UID_TEXT_BYTES];
-    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, MODEL_POD_RECORD_PREFIX "%s",
-                   model_uid_format(uid, name));
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, MODEL_POD_RECORD_PREFIX "%s",
+             model_uid_format(uid, name));
     return text;
 }
 

@@ -34,7 +34,7 @@ uint64_t model_volume_pinned_node(const struct kube_persistent_volume *volume,
     uint64_t node = 0;
     const bool is_valid = strlen(text) <= 17 + MODEL_NAME_CHARS_MAX &&
                           model_node_id_parse(text, 16, &node) == 16 && text[16] == '/';
-    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? text + 17 : "");
+    snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? text + 17 : "");
     return is_valid ? node : 0;
 }
 
@@ -51,7 +51,7 @@ static void hash_volume(const struct kube_persistent_volume *volume, const char 
     buf_auto_t text = BUF_INIT;
     buf_printf(&text, "%s%s%s", volume->spec->csi->volume_handle, volume->spec->csi->driver,
                suffix);
-    (void)crypto_hash_sha256(digest, text.data, text.size_bytes);
+    crypto_hash_sha256(digest, text.data, text.size_bytes);
     hex_encode(digest, sizeof(digest), ret_hash);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -26,7 +27,7 @@ bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16]
         strlen(key.name) + MODEL_UID_TEXT_BYTES > MODEL_NAME_CHARS_MAX)
         return false;
     model_progress_key(&key, MODEL_KIND_VOLUMEBINDING, claim_uid);
-    (void)model_key_format(&key, ret_key);
+    model_key_format(&key, ret_key);
     return true;
 }
 
@@ -37,8 +38,8 @@ bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static
     if (!model_key_parse(claim_key, &key))
         return false;
     key.kind = MODEL_KIND_VOLUMEBINDING;
-    (void)model_uid_format(claim_uid, key.name);
-    (void)model_key_format(&key, ret_key);
+    model_uid_format(claim_uid, key.name);
+    model_key_format(&key, ret_key);
     return true;
 }
 
@@ -47,7 +48,7 @@ bool model_binding_read_volume(const struct kube_volume_binding *binding,
 {
     const struct kube_volume_binding_spec *spec = binding->spec;
     const bool is_valid = spec->has_volume && strlen(spec->volume) <= MODEL_NAME_CHARS_MAX;
-    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? spec->volume : "");
+    snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? spec->volume : "");
     return is_valid;
 }
 
@@ -55,7 +56,7 @@ void model_binding_volume_name(const uint8_t claim_uid[static 16],
                                char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "pvc-%s", model_uid_format(claim_uid, uid));
+    snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "pvc-%s", model_uid_format(claim_uid, uid));
 }
 
 bool model_binding_volume_key(const char *binding_key,
@@ -73,45 +74,45 @@ bool model_binding_volume_key(const char *binding_key,
     model_binding_volume_name(uid, name);
     if (!model_key_set(&volume, MODEL_KIND_PERSISTENTVOLUME, "", name))
         return false;
-    (void)model_key_format(&volume, ret_key);
+    model_key_format(&volume, ret_key);
     return true;
 }
 
 json_t *model_binding_encode(const struct model_binding *binding)
 {
     char uid[MODEL_UID_TEXT_BYTES], node[17];
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->node);
+    TEXT_FORMAT(node, "%016" PRIx64, binding->node);
     json_t *json =
         json_pack("{s:s, s:I, s:s, s:s, s:s}", "claim", model_uid_format(binding->claim_uid, uid),
                   "claimCreated", (json_int_t)binding->claim_created_wall_ms, "node", node,
                   "nodeName", binding->node_name, "volume", binding->volume);
     if (binding->moving_to != 0) {
-        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moving_to);
-        (void)json_object_set_new(json, "movingTo", json_string(node));
-        (void)json_object_set_new(json, "movingToName", json_string(binding->moving_to_name));
+        TEXT_FORMAT(node, "%016" PRIx64, binding->moving_to);
+        json_object_set_new(json, "movingTo", json_string(node));
+        json_object_set_new(json, "movingToName", json_string(binding->moving_to_name));
     }
     if (binding->revision != 0)
-        (void)json_object_set_new(json, "revision", json_integer(binding->revision));
+        json_object_set_new(json, "revision", json_integer(binding->revision));
     if (binding->moved_from != 0) {
-        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_from);
-        (void)json_object_set_new(json, "movedFrom", json_string(node));
-        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_digest);
-        (void)json_object_set_new(json, "movedDigest", json_string(node));
+        TEXT_FORMAT(node, "%016" PRIx64, binding->moved_from);
+        json_object_set_new(json, "movedFrom", json_string(node));
+        TEXT_FORMAT(node, "%016" PRIx64, binding->moved_digest);
+        json_object_set_new(json, "movedDigest", json_string(node));
     }
     if (binding->epoch != 0)
-        (void)json_object_set_new(json, "epoch", json_integer(binding->epoch));
+        json_object_set_new(json, "epoch", json_integer(binding->epoch));
     if (binding->adopted_epoch != 0)
-        (void)json_object_set_new(json, "adopted", json_integer(binding->adopted_epoch));
+        json_object_set_new(json, "adopted", json_integer(binding->adopted_epoch));
     if (binding->restored_epoch != 0)
-        (void)json_object_set_new(json, "restored", json_integer(binding->restored_epoch));
+        json_object_set_new(json, "restored", json_integer(binding->restored_epoch));
     if (binding->promoting)
-        (void)json_object_set_new(json, "promoting", json_true());
+        json_object_set_new(json, "promoting", json_true());
     if (binding->leased)
-        (void)json_object_set_new(json, "leased", json_true());
+        json_object_set_new(json, "leased", json_true());
     if (binding->anywhere)
-        (void)json_object_set_new(json, "anywhere", json_true());
+        json_object_set_new(json, "anywhere", json_true());
     if (binding->is_external)
-        (void)json_object_set_new(json, "external", json_true());
+        json_object_set_new(json, "external", json_true());
     return model_json_require(json);
 }
 
@@ -125,10 +126,9 @@ bool model_binding_decode(const struct kube_volume_binding_spec *spec,
 {
     *ret_binding = (struct model_binding){.claim_created_wall_ms = (wall_ms_t)spec->claim_created,
                                           .anywhere = spec->anywhere};
-    (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s", spec->node_name);
-    (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s", spec->volume);
-    (void)snprintf(ret_binding->moving_to_name, sizeof(ret_binding->moving_to_name), "%s",
-                   spec->moving_to_name);
+    TEXT_COPY(ret_binding->node_name, spec->node_name);
+    TEXT_COPY(ret_binding->volume, spec->volume);
+    TEXT_COPY(ret_binding->moving_to_name, spec->moving_to_name);
     ret_binding->revision = (uint32_t)spec->revision;
     ret_binding->epoch = (uint32_t)spec->epoch;
     ret_binding->adopted_epoch = (uint32_t)spec->adopted;
@@ -220,7 +220,7 @@ bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes)
     if (json_equal(size,
                    json_object_get(field_at(metadata, "annotations"), MODEL_ANNOTATION_CAPACITY)))
         return false;
-    (void)json_object_set(field_at(volume, "spec.capacity"), "storage", size);
+    json_object_set(field_at(volume, "spec.capacity"), "storage", size);
     json_auto_t *patch = json_pack("{s:{s:O}}", "annotations", MODEL_ANNOTATION_CAPACITY, size);
     return json_object_update_recursive(metadata, patch) == 0;
 }

@@ -186,7 +186,7 @@ bool model_claim_class_key(const struct kube_persistent_volume_claim *claim,
     const char *name = claim->spec->storage_class_name;
     bool named = name[0] != '\0' && model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name);
     if (named)
-        (void)model_key_format(&key, ret_key);
+        model_key_format(&key, ret_key);
     return named;
 }
 

@@ -43,7 +43,7 @@ bool fieldset_is_member(const json_t *node)
 
 bool fieldset_settle(json_t *node, bool is_member)
 {
-    (void)json_object_del(node, SELF);
+    json_object_del(node, SELF);
     if (json_object_size(node) == 0)
         return is_member;
     if (is_member)
@@ -78,7 +78,7 @@ void fieldset_subtract(json_t *set, json_t *other)
         bool is_member = fieldset_is_member(ours) && !fieldset_is_member(theirs);
         fieldset_subtract(ours, theirs);
         if (!fieldset_settle(ours, is_member))
-            (void)json_object_del(set, key);
+            json_object_del(set, key);
     }
 }
 

@@ -231,7 +231,7 @@ static void prune_members(json_t *object, json_t *dropped, json_t *kept,
         if (!string_has_prefix(name, "f:"))
             continue;
         if (json_object_get(kept, name) == NULL)
-            (void)json_object_del(object, name + 2);
+            json_object_del(object, name + 2);
         else
             prune_value(json_object_get(object, name + 2), child, json_object_get(kept, name),
                         fields_member(field, name + 2));
@@ -252,8 +252,8 @@ static void prune_items(json_t *list, json_t *dropped, json_t *kept,
         prune_value(item, ours, theirs, &single);
         model_json_push(remaining, json_incref(item));
     }
-    (void)json_array_clear(list);
-    (void)json_array_extend(list, remaining);
+    json_array_clear(list);
+    json_array_extend(list, remaining);
 }
 
 static void prune_value(json_t *value, json_t *dropped, json_t *kept,
@@ -282,7 +282,7 @@ static void collapse(json_t *node, const struct model_schema_field *field)
     const struct model_schema_field single = fields_item(field);
     enum fields_kind kind = declared_kind(field);
     if (kind == FIELDS_WHOLE)
-        (void)json_object_clear(node);
+        json_object_clear(node);
     JSON_OBJECT_FOREACH (name, child, node) {
         if (kind == FIELDS_LIST)
             collapse(child, &single);

@@ -57,7 +57,7 @@ static json_t *child(json_t *parent, const char *part)
 
 static void report_missing(struct patching *patching, const char *pointer)
 {
-    (void)error_set(patching->error, ERROR_INVALID, "path %.200s does not exist", pointer);
+    error_set(patching->error, ERROR_INVALID, "path %.200s does not exist", pointer);
 }
 
 /* Returns the parent of the pointer's target and leaves the last component in `part`. Returns NULL
@@ -120,8 +120,8 @@ static int put(struct patching *patching, const char *pointer, json_t *value, bo
         if (!replace && index != SIZE_MAX)
             patching->values_count += (json_array_size(parent) - index) / SHIFTS_PER_VALUE;
         if (index == SIZE_MAX)
-            (void)error_set(patching->error, ERROR_INVALID, "path %.200s has an invalid list index",
-                            pointer);
+            error_set(patching->error, ERROR_INVALID, "path %.200s has an invalid list index",
+                      pointer);
         else
             result = replace ? json_array_set(parent, index, value)
                              : json_array_insert(parent, index, value);
@@ -150,8 +150,8 @@ static json_t *copy_from(struct patching *patching, const char *from)
         return NULL;
     patching->copied_bytes += json_dumpb(source, NULL, 0, JSON_ENCODE_ANY | JSON_COMPACT);
     if (patching->copied_bytes > MODEL_PATCH_COPIED_BYTES_MAX) {
-        (void)error_set(patching->error, ERROR_LIMIT, "the JSON patch copies more than %zu bytes",
-                        MODEL_PATCH_COPIED_BYTES_MAX);
+        error_set(patching->error, ERROR_LIMIT, "the JSON patch copies more than %zu bytes",
+                  MODEL_PATCH_COPIED_BYTES_MAX);
         return NULL;
     }
     return model_json_require(model_json_copy(source));
@@ -162,7 +162,7 @@ static int move(struct patching *patching, const char *from, const char *path)
     json_t *value = find(patching, from);
     if (value == NULL)
         return -1;
-    (void)json_incref(value);
+    json_incref(value);
     if (remove_value(patching, from) == 0)
         return put(patching, path, value, false);
     json_decref(value);

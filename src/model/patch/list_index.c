@@ -104,7 +104,7 @@ void list_index_remove_from(struct list_index *index, json_t *list)
         return;
     for (size_t i = 0; i < json_array_size(list); i++)
         if (list_index_find(index, json_array_get(list, i)) == SIZE_MAX)
-            (void)json_array_set(list, kept_count++, json_array_get(list, i));
+            json_array_set(list, kept_count++, json_array_get(list, i));
     while (json_array_size(list) > kept_count)
-        (void)json_array_remove(list, json_array_size(list) - 1);
+        json_array_remove(list, json_array_size(list) - 1);
 }

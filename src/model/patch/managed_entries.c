@@ -103,7 +103,7 @@ json_t *entries_load(const json_t *entries, const struct model_kind_info *kind)
             model_json_require(json_pack("{s:o}", "fieldsV1", model_json_copy(entry_set(entry))));
         for (size_t at = 0; at < MODEL_COUNT(members); at++)
             if (!has_text(entry, members[at], ""))
-                (void)json_object_set(copy, members[at], json_object_get(entry, members[at]));
+                json_object_set(copy, members[at], json_object_get(entry, members[at]));
         fields_collapse(entry_set(copy), type.schema);
         model_json_push(loaded, copy);
     }
@@ -153,7 +153,7 @@ static void limit_updates(json_t *entries)
         }
         fieldset_add(entry_set(merged), entry_set(entry));
         entry_touch(merged, field_text(entry, "time"));
-        (void)json_array_remove(entries, i);
+        json_array_remove(entries, i);
         count -= entries_count - json_array_size(entries);
     }
 }
@@ -162,7 +162,7 @@ json_t *entries_finish(json_t *entries)
 {
     for (size_t i = json_array_size(entries); i-- > 0;)
         if (json_object_size(entry_set(json_array_get(entries, i))) == 0)
-            (void)json_array_remove(entries, i);
+            json_array_remove(entries, i);
     if (json_array_size(entries) == 0) {
         json_decref(entries);
         return NULL;

@@ -187,7 +187,7 @@ static void prune_foreign(json_t **merged, const json_t *entries, json_t *listed
         json_pack("[{s:s, s:O}]", "apiVersion", type->api_version, "fieldsV1", listed);
     json_auto_t *applied = json_array();
     JSON_ARRAY_FOREACH (entry, entries)
-        (void)json_array_append(is_own(entry, writer) ? applied : kept, entry);
+        json_array_append(is_own(entry, writer) ? applied : kept, entry);
     if (stays_unlisted(entries, type, writer))
         model_json_push(applied, json_pack("{s:s, s:o}", "apiVersion", type->api_version,
                                            "fieldsV1", listed_fields(type, *merged)));
@@ -209,7 +209,7 @@ static void renew_last_applied(json_t *merged, json_t *config, const struct mode
         json_string_length(json_object_get(annotations, LAST_APPLIED)) == 0)
         return;
     json_t *copy = model_json_copy(config);
-    (void)json_object_del(field_at(copy, "metadata.annotations"), LAST_APPLIED);
+    json_object_del(field_at(copy, "metadata.annotations"), LAST_APPLIED);
     model_json_dump_into(copy, &text);
     buf_append_byte(&text, '\n');
     model_json_put(annotations, LAST_APPLIED, json_stringn(buf_text(&text), text.size_bytes));
@@ -228,8 +228,8 @@ static bool has_applied(const json_t *stored, const struct model_writer *writer)
 static json_t *copy_fields(json_t *live)
 {
     json_auto_t *shallow = model_json_require(json_copy(live));
-    (void)json_object_set_new(shallow, "metadata", json_copy(json_object_get(live, "metadata")));
-    (void)json_object_del(json_object_get(shallow, "metadata"), "managedFields");
+    json_object_set_new(shallow, "metadata", json_copy(json_object_get(live, "metadata")));
+    json_object_del(json_object_get(shallow, "metadata"), "managedFields");
     return model_json_copy(shallow);
 }
 
@@ -370,12 +370,12 @@ static json_t *put_applied(json_t *entries, json_t *config, const struct managed
 {
     JSON_ARRAY_FOREACH (item, entries)
         if (is_own(item, writer))
-            (void)json_object_clear(entry_set(item));
+            json_object_clear(entry_set(item));
     json_t *entry = entries_require(entries, OPERATION_APPLY, writer);
     config = converted(type, config);
     json_t *set = listed_fields(type, config);
     if (json_object_size(json_object_get(set, "f:metadata")) == 0)
-        (void)json_object_del(set, "f:metadata");
+        json_object_del(set, "f:metadata");
     model_json_put(entry, "fieldsV1", set);
     model_json_put(entry, "apiVersion", json_string(type->api_version));
     json_decref(config);

@@ -100,14 +100,14 @@ json_t *managed_strip(const struct managed_type *type, json_t *document)
     json_t *copy = model_json_require(document != NULL ? json_copy(document) : json_object());
     json_t *metadata = model_json_require(json_object());
     for (size_t i = 0; i < MODEL_COUNT(own); i++)
-        (void)json_object_del(copy, own[i]);
+        json_object_del(copy, own[i]);
     if (!managed_type_has_status(type))
-        (void)json_object_del(copy, "status");
+        json_object_del(copy, "status");
     if (has_unowned_spec[type->kind->kind])
-        (void)json_object_del(copy, "spec");
+        json_object_del(copy, "spec");
     for (size_t i = 0; i < MODEL_COUNT(owned); i++)
-        (void)json_object_set(metadata, owned[i],
-                              json_object_get(json_object_get(copy, "metadata"), owned[i]));
+        json_object_set(metadata, owned[i],
+                        json_object_get(json_object_get(copy, "metadata"), owned[i]));
     model_json_put(copy, "metadata", metadata);
     return copy;
 }
@@ -152,7 +152,7 @@ static void drop_unrequested(json_t *parent, const json_t *request, const char *
     const json_t *requested = json_object_get(request, steps[0]);
     if (steps[1] == NULL) {
         if (model_status_is_same(requested, NULL))
-            (void)json_object_del(parent, steps[0]);
+            json_object_del(parent, steps[0]);
         return;
     }
     for (size_t i = 0; i < json_array_size(child); i++)
@@ -225,7 +225,7 @@ static void set_zero_values(json_t *object, const struct protobuf_message *messa
             field->form == PROTOBUF_INLINE ? object : json_object_get(object, field->name);
         if (value != object && (value == NULL || is_unset(field, value))) {
             if (value != NULL)
-                (void)json_object_del(object, field->name);
+                json_object_del(object, field->name);
             value = zero_value(message, field);
             if (value != NULL)
                 model_json_put(object, field->name, value);
@@ -272,8 +272,8 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
     const struct protobuf_message *message = message_of(type);
     json_auto_t *stripped = managed_strip(type, document);
     if (skips_template) {
-        (void)json_object_set_new(stripped, "spec", json_copy(json_object_get(stripped, "spec")));
-        (void)json_object_del(json_object_get(stripped, "spec"), template_key(type->kind));
+        json_object_set_new(stripped, "spec", json_copy(json_object_get(stripped, "spec")));
+        json_object_del(json_object_get(stripped, "spec"), template_key(type->kind));
     }
     json_t *view = model_json_copy(stripped);
     if (document != NULL && !managed_type_is_status(type))
@@ -281,9 +281,9 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
     for (size_t i = 0; i < MODEL_COUNT(chosen); i++)
         if (chosen[i].kind == type->kind->kind)
             drop_chosen(&chosen[i], view, request);
-    (void)json_object_set(view, "apiVersion", json_object_get(document, "apiVersion"));
+    json_object_set(view, "apiVersion", json_object_get(document, "apiVersion"));
     managed_convert(type, view);
-    (void)json_object_del(view, "apiVersion");
+    json_object_del(view, "apiVersion");
     if (message != NULL)
         set_zero_values(view, message);
     return view;

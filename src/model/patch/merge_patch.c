@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "list_index.h"
 #include "model/encoding/json_field.h"
@@ -75,7 +76,7 @@ static int delete_named(struct merging *merging, json_t *list, const json_t *pat
         const json_t *item = json_array_get(patch, i);
         bool alone = json_object_size(item) == 1 && json_object_get(item, DIRECTIVE) != NULL;
         if (alone && has_directive(item, "replace"))
-            (void)json_array_clear(list);
+            json_array_clear(list);
         else if (!alone && json_object_get(item, field->merge_key) == NULL)
             result =
                 error_set(merging->error, ERROR_INVALID, "an item of %s lacks its merge key %s",
@@ -129,7 +130,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
         bool takes_other = listed == listed_count ||
                            (other < count && ranks[other].position < ranks[listed].position &&
                             ranks[listed].position < old_count);
-        (void)json_array_set_new(list, i, ranks[takes_other ? other++ : listed++].item);
+        json_array_set_new(list, i, ranks[takes_other ? other++ : listed++].item);
     }
     return charge(merging, &positions) | charge(merging, &places);
 }
@@ -174,10 +175,10 @@ static void retain_keys(json_t *object, const json_t *keys)
     json_auto_t *kept = model_json_require(json_object());
     JSON_ARRAY_FOREACH (item, keys) {
         const char *key = json_text(item);
-        (void)json_object_set(kept, key, json_object_get(object, key));
+        json_object_set(kept, key, json_object_get(object, key));
     }
-    (void)json_object_clear(object);
-    (void)json_object_update(object, kept);
+    json_object_clear(object);
+    json_object_update(object, kept);
 }
 
 static int delete_items(struct merging *merging, json_t *list, const json_t *items)
@@ -203,7 +204,7 @@ static bool merges_items(const struct merging *merging, const json_t *value,
 static const json_t *order_of(const json_t *patch, const struct model_schema_field *field)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), ORDER_PREFIX "%s", field->name);
+    TEXT_FORMAT(key, ORDER_PREFIX "%s", field->name);
     return json_object_get(patch, key);
 }
 
@@ -231,7 +232,7 @@ static int merge_value(struct merging *merging, json_t *object, const json_t *pa
 {
     json_t *current = json_object_get(object, key), *value = json_object_get(patch, key);
     if (json_is_null(value)) {
-        (void)json_object_del(object, key);
+        json_object_del(object, key);
         return 0;
     }
     if (json_is_object(value)) {
@@ -262,7 +263,7 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                          "unknown $patch directive \"%.40s\": must be replace, delete or merge",
                          directive);
     if (strcmp(directive, "replace") == 0 || strcmp(directive, "delete") == 0)
-        (void)json_object_clear(object);
+        json_object_clear(object);
     if (strcmp(directive, "delete") == 0)
         return 0;
     if (merging->strategic && json_object_get(patch, RETAIN_KEYS) != NULL)

@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "condition.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -97,7 +98,7 @@ json_t *model_grid_results(const json_t *grid, const struct model_pairs *message
     uint32_t size = model_grid_size(grid);
     for (uint32_t index = 0; index < size && size <= MODEL_GRID_MAX; index++) {
         char key[12];
-        (void)snprintf(key, sizeof(key), "%u", index);
+        TEXT_FORMAT(key, "%u", index);
         json_t *result = model_pipeline_outputs(model_pairs_text(messages, key));
         for (size_t i = 0; i < json_array_size(grid); i++) {
             const char *name = model_json_text(json_array_get(grid, i), "name");
@@ -128,7 +129,7 @@ json_t *model_grid_best(const struct kube_pipeline_best *best, const json_t *res
             found = result;
     }
     if (found == NULL)
-        (void)error_set(
+        error_set(
             error, ERROR_INVALID,
             "no grid combination wrote a numeric output '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
             name);

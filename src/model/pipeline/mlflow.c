@@ -58,7 +58,7 @@ static void put_condition(json_t *status, bool sent, const char *reason, const c
     json_t *conditions = model_json_ensure(status, "conditions", json_array);
     for (size_t i = json_array_size(conditions); i > 0; i--)
         if (strcmp(field_text(json_array_get(conditions, i - 1), "type"), CONDITION) == 0)
-            (void)json_array_remove(conditions, i - 1);
+            json_array_remove(conditions, i - 1);
     model_json_push(conditions,
                     json_pack("{s:s, s:s, s:s, s:s}", "type", CONDITION, "status",
                               sent ? "True" : "False", "reason", reason, "message", message));
@@ -157,7 +157,7 @@ static json_t *batch_of(const json_t *list, size_t part)
 {
     json_t *some = model_json_require(json_array());
     for (size_t i = part * BATCH_MAX; i < json_array_size(list) && i < (part + 1) * BATCH_MAX; i++)
-        (void)json_array_append(some, json_array_get(list, i));
+        json_array_append(some, json_array_get(list, i));
     return some;
 }
 

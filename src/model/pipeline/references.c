@@ -145,7 +145,6 @@ static void substitute(void *context, json_t *text, const struct model_path *pat
     struct substitution *substitution = context;
     size_t size_bytes = json_string_length(text);
     struct buf expanded;
-    (void)path;
     if (substitution->overflowed || !reference_occurs_in(json_text(text)))
         return;
     buf_init(&expanded, size_bytes + REFERENCE_GROWTH_BYTES_MAX - substitution->growth_bytes);
@@ -153,7 +152,7 @@ static void substitute(void *context, json_t *text, const struct model_path *pat
                            &expanded);
     substitution->overflowed = expanded.overflowed;
     if (!expanded.overflowed)
-        (void)json_string_set(text, buf_text(&expanded));
+        json_string_set(text, buf_text(&expanded));
     if (expanded.size_bytes > size_bytes)
         substitution->growth_bytes += expanded.size_bytes - size_bytes;
     buf_fini(&expanded);

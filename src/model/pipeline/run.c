@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "condition.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -41,7 +42,7 @@ static int fill_parameters(const struct kube_pipeline *pipeline, json_t *spec, s
         const char *name = field_text(parameter, "name");
         if (KUBE_FIND(pipeline->spec->parameters, name, name) == NULL)
             return reject_unknown(pipeline, name, error);
-        (void)json_array_append(all, parameter);
+        json_array_append(all, parameter);
     }
     KUBE_FOREACH (parameter, pipeline->spec->parameters) {
         if (field_find(given, "name", parameter->name) != NULL)
@@ -49,10 +50,10 @@ static int fill_parameters(const struct kube_pipeline *pipeline, json_t *spec, s
         if (!parameter->has_value)
             return error_set(error, ERROR_INVALID,
                              "parameter '%.100s' has no default and must be set", parameter->name);
-        (void)json_array_append_new(all, slice_parse(parameter->json));
+        json_array_append_new(all, slice_parse(parameter->json));
     }
     if (json_array_size(all) > 0)
-        (void)json_object_set(spec, "parameters", all);
+        json_object_set(spec, "parameters", all);
     return 0;
 }
 
@@ -64,13 +65,12 @@ int model_pipeline_fill(const struct kube_pipeline *pipeline, json_t *run, struc
     const struct kube_pipeline_spec *from = pipeline->spec;
     json_t *steps = json_array();
     KUBE_FOREACH (step, from->steps)
-        (void)json_array_append_new(steps, slice_parse(step->json));
-    (void)json_object_set_new(spec, "steps", steps);
+        json_array_append_new(steps, slice_parse(step->json));
+    json_object_set_new(spec, "steps", steps);
     json_t *ttl = from->has_ttl_seconds_after_finished
                       ? json_integer(from->ttl_seconds_after_finished)
                       : NULL;
-    (void)json_object_update_missing_new(spec,
-                                         json_pack("{s:o*, s:o*}", "ttlSecondsAfterFinished", ttl,
+    json_object_update_missing_new(spec, json_pack("{s:o*, s:o*}", "ttlSecondsAfterFinished", ttl,
                                                    "mlflow", slice_parse(from->mlflow->json)));
     return 0;
 }
@@ -96,7 +96,7 @@ json_t *model_pipeline_outputs(const char *text)
             if (is_duplicate)
                 json_decref(value);
             else if (value != NULL)
-                (void)json_object_set_new(outputs, name, value);
+                json_object_set_new(outputs, name, value);
         }
         text += size + (text[size] == '\n');
     }
@@ -123,15 +123,15 @@ static const char *value_of(void *context, const struct reference *reference)
             KUBE_FIND(values->run->spec->parameters, name, reference->name);
         value = parameter != NULL && parameter->has_value ? parameter->value : NULL;
         if (value == NULL)
-            (void)error_set(values->error, ERROR_INVALID, "unknown pipeline parameter '%.100s'",
-                            reference->name);
+            error_set(values->error, ERROR_INVALID, "unknown pipeline parameter '%.100s'",
+                      reference->name);
         return value;
     }
     value = model_json_text(json_object_get(values->outputs, reference->step), reference->name);
     if (value == NULL)
-        (void)error_set(values->error, ERROR_INVALID,
-                        "step %.100s did not write '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
-                        reference->step, reference->name);
+        error_set(values->error, ERROR_INVALID,
+                  "step %.100s did not write '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
+                  reference->step, reference->name);
     return value;
 }
 
@@ -191,7 +191,7 @@ static json_t *template_of(const char *run, const struct kube_pipeline_step *ste
         add_variable(container, MODEL_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
     }
     json_t *metadata = model_json_ensure(template, "metadata", json_object);
-    (void)json_object_update_missing(labels, json_object_get(metadata, "labels"));
+    json_object_update_missing(labels, json_object_get(metadata, "labels"));
     model_json_put(metadata, "labels", labels);
     return template;
 }
@@ -211,8 +211,8 @@ void model_files_image(const char *namespace_name, const char *digest,
                        char ret_name[static MODEL_FILES_IMAGE_BYTES_MAX])
 {
     const char *colon = strchr(digest, ':');
-    (void)snprintf(ret_name, MODEL_FILES_IMAGE_BYTES_MAX, MODEL_FILES_IMAGE "%s:%.64s",
-                   namespace_name, colon != NULL ? colon + 1 : digest);
+    snprintf(ret_name, MODEL_FILES_IMAGE_BYTES_MAX, MODEL_FILES_IMAGE "%s:%.64s", namespace_name,
+             colon != NULL ? colon + 1 : digest);
 }
 
 /* Returns true if another step uses the files of step `name`. */
@@ -238,13 +238,13 @@ static void put_files(const struct values *values, const struct kube_pipeline_st
         if (digest != NULL)
             model_json_put(from, other, json_string(digest));
         else
-            (void)error_set(values->error, ERROR_INVALID, "step %.100s produced no files", other);
+            error_set(values->error, ERROR_INVALID, "step %.100s produced no files", other);
     }
     if (json_object_size(from) > 0)
         model_json_put(annotation, "from", json_incref(from));
     if (exports_files(values->run, name)) {
         char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAMESPACE_CHARS_MAX];
-        (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", name);
+        TEXT_FORMAT(path, MODEL_FILES_PATH "/%s", name);
         JSON_ARRAY_FOREACH (container, containers)
             add_variable(container, MODEL_FILES_VARIABLE, path);
         model_json_put(annotation, "to", json_string(name));
@@ -305,9 +305,9 @@ void model_pipeline_digest(const json_t *job, const char *pipeline,
     json_auto_t *spec = model_json_require(json_deep_copy(json_object_get(job, "spec")));
     json_t *labels = field_at(spec, "template.metadata.labels");
     size_t size_bytes = 0;
-    (void)json_object_set_new(labels, MODEL_LABEL_RUN, json_string(pipeline));
+    json_object_set_new(labels, MODEL_LABEL_RUN, json_string(pipeline));
     MEM_AUTO char *text = model_json_dump(spec, &size_bytes);
-    (void)snprintf(ret_digest, MODEL_STEP_DIGEST_CHARS + 1, "%016llx%016llx",
-                   (unsigned long long)hash64(text, size_bytes, 1),
-                   (unsigned long long)hash64(text, size_bytes, 2));
+    snprintf(ret_digest, MODEL_STEP_DIGEST_CHARS + 1, "%016llx%016llx",
+             (unsigned long long)hash64(text, size_bytes, 1),
+             (unsigned long long)hash64(text, size_bytes, 2));
 }

@@ -43,8 +43,8 @@ json_t *model_admitted_request(struct bytes mirror, struct bytes workload, uint3
                    is_indexed ? json_sprintf("%s-%" PRIu32 "-", owner, ordinal)
                               : json_sprintf("%s-", owner));
     if (kind->name_label == NULL)
-        (void)json_object_del(metadata, "name");
-    (void)json_object_del(pod, MARK);
+        json_object_del(metadata, "name");
+    json_object_del(pod, MARK);
     if (kind->runs_per_node)
         require_node(json_object_get(pod, "spec"), node_name);
     return pod;
@@ -101,16 +101,15 @@ void model_admitted_workload(struct bytes workload, uint64_t template_hash, stru
     json_t *root = model_body_parse(workload), *metadata = model_json_require(json_object());
     json_t *own = json_object_get(root, "metadata");
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
-        (void)json_object_set_new(
-            metadata, kept[i],
-            slice_parse(slice_member(slice_from_member(pod, "metadata"), kept[i])));
-    (void)json_object_set_new(json_object_get(root, "spec"), "template",
-                              json_pack("{s:o, s:o*}", "metadata", metadata, "spec",
-                                        slice_parse(slice_member(pod, "spec"))));
+        json_object_set_new(metadata, kept[i],
+                            slice_parse(slice_member(slice_from_member(pod, "metadata"), kept[i])));
+    json_object_set_new(json_object_get(root, "spec"), "template",
+                        json_pack("{s:o, s:o*}", "metadata", metadata, "spec",
+                                  slice_parse(slice_member(pod, "spec"))));
     /* These are large, and no pod depends on them. */
-    (void)json_object_del(own, "managedFields");
-    (void)json_object_del(json_object_get(own, "annotations"),
-                          "kubectl.kubernetes.io/last-applied-configuration");
+    json_object_del(own, "managedFields");
+    json_object_del(json_object_get(own, "annotations"),
+                    "kubectl.kubernetes.io/last-applied-configuration");
     model_json_put(root, MARK,
                    json_pack("{s:o}", "template", json_sprintf("%016" PRIx64, template_hash)));
     model_json_dump_into(root, ret_body);
@@ -168,6 +167,6 @@ void model_admitted_digest(struct bytes workload, char ret_text[static MODEL_DIG
         buf_append(&text, parts[i].data, parts[i].size_bytes);
         buf_append_byte(&text, ',');
     }
-    (void)crypto_hash_sha256(digest, text.data, text.size_bytes);
+    crypto_hash_sha256(digest, text.data, text.size_bytes);
     (void)sodium_bin2hex(ret_text, MODEL_DIGEST_TEXT_BYTES, digest, sizeof(digest));
 }

@@ -86,7 +86,7 @@ void model_config_put(json_t *configs, const char *name, const json_t *object)
     if (kind_of(name)->sealed) {
         put_decoded(strings, json_object_get(object, "data"));
     } else {
-        (void)json_object_update(strings, json_object_get(object, "data"));
+        json_object_update(strings, json_object_get(object, "data"));
         put_decoded(binaries, json_object_get(object, "binaryData"));
     }
     json_t *both = model_json_require(json_object());

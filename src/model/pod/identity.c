@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -15,7 +16,7 @@
 bool model_workload_key(struct bytes text, struct model_key *ret_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%.*s", (int)text.size_bytes, (const char *)text.data);
+    TEXT_FORMAT(key, "%.*s", (int)text.size_bytes, (const char *)text.data);
     return text.size_bytes < sizeof(key) && model_key_parse(key, ret_key);
 }
 
@@ -25,8 +26,7 @@ const char *model_pod_key(struct bytes workload_key, struct bytes name,
     struct model_key key = {.namespace_name = ""};
     (void)model_workload_key(workload_key, &key);
     key.kind = MODEL_KIND_POD;
-    (void)snprintf(key.name, sizeof(key.name), "%.*s", (int)name.size_bytes,
-                   (const char *)name.data);
+    TEXT_FORMAT(key.name, "%.*s", (int)name.size_bytes, (const char *)name.data);
     return model_key_format(&key, text);
 }
 
@@ -92,17 +92,17 @@ json_t *model_pod_from_template(const struct model_kind_info *kind, json_t *work
     json_auto_t *labels = json_object(), *annotations = json_object();
     json_t *metadata = json_pack("{s:O, s:O}", "annotations", annotations, "labels", labels);
     const bool differs = kind->individualize != NULL && !model_admitted_is_mutated(workload);
-    (void)json_object_update(labels, field_at(template, "metadata.labels"));
-    (void)json_object_update(annotations, field_at(template, "metadata.annotations"));
+    json_object_update(labels, field_at(template, "metadata.labels"));
+    json_object_update(annotations, field_at(template, "metadata.annotations"));
     model_pod_add_labels(kind, workload, origin, labels);
     /* The parameters of a grid are substituted in place, so strings must not be shared. */
     spec = differs ? json_deep_copy(spec) : json_copy(spec);
     if (differs)
         kind->individualize(workload, place, metadata, spec);
     if (json_object_size(labels) == 0)
-        (void)json_object_del(metadata, "labels");
+        json_object_del(metadata, "labels");
     if (json_object_size(annotations) == 0)
-        (void)json_object_del(metadata, "annotations");
+        json_object_del(metadata, "annotations");
     return json_pack("{s:o, s:o}", "metadata", metadata, "spec", spec);
 }
 
@@ -120,9 +120,9 @@ bool model_pod_individualize(struct bytes canonical, const struct model_pod_orig
         return false;
     }
     json_auto_t *own = model_pod_from_template(info, root, origin, place);
-    (void)json_object_update(model_json_ensure(template, "metadata", json_object),
-                             json_object_get(own, "metadata"));
-    (void)json_object_set(template, "spec", json_object_get(own, "spec"));
+    json_object_update(model_json_ensure(template, "metadata", json_object),
+                       json_object_get(own, "metadata"));
+    json_object_set(template, "spec", json_object_get(own, "spec"));
     model_json_dump_into(root, ret_canonical);
     return true;
 }

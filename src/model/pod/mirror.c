@@ -132,10 +132,10 @@ static json_t *pod_of(json_t *workload, const struct model_mirror_source *source
                             "Pod", "metadata", "name", source->place.name, "namespace",
                             field_text(workload, "metadata.namespace"), "ownerReferences",
                             source->owner, "spec", spec);
-    (void)json_object_update(json_object_get(pod, "metadata"), json_object_get(own, "metadata"));
+    json_object_update(json_object_get(pod, "metadata"), json_object_get(own, "metadata"));
     if (model_admitted_is_mutated(workload))
-        (void)json_object_set(json_object_get(pod, "metadata"), "finalizers",
-                              field_at(workload, "spec.template.metadata.finalizers"));
+        json_object_set(json_object_get(pod, "metadata"), "finalizers",
+                        field_at(workload, "spec.template.metadata.finalizers"));
     return pod;
 }
 
@@ -163,7 +163,7 @@ json_t *model_pod_mirror_spec(struct bytes workload)
                                      "metadata", "name", "pod", "spec", spec));
     normalize_spec(pod);
     spec = json_incref(json_object_get(pod, "spec"));
-    (void)json_object_del(spec, "nodeName");
+    json_object_del(spec, "nodeName");
     return spec;
 }
 
@@ -188,9 +188,9 @@ void model_pod_mirror_release(struct bytes mirror, const uint8_t owner_uid[stati
     if (has_leased_name(mirror))
         model_annotate(pod, MODEL_ANNOTATION_LEASED_NAME, json_string("true"));
     /* The pod's node may not have applied a change of its images yet. */
-    (void)json_object_set_new(pod, MARK,
-                              json_pack("{s:O, s:O*}", "pod", field_at(pod, MARK ".pod"), "images",
-                                        field_at(pod, MARK ".images")));
+    json_object_set_new(pod, MARK,
+                        json_pack("{s:O, s:O*}", "pod", field_at(pod, MARK ".pod"), "images",
+                                  field_at(pod, MARK ".images")));
     model_json_dump_into(pod, ret_body);
 }
 
@@ -204,9 +204,9 @@ void model_pod_mirror_bind(struct bytes mirror, uint64_t node, struct bytes node
     mark.node = node;
     model_json_put(pod, MARK, mark_json(&mark));
     /* The update that removed them may reach this node later than the pod's admission. */
-    (void)json_object_del(json_object_get(pod, "spec"), "schedulingGates");
-    (void)json_object_set_new(json_object_get(pod, "spec"), "nodeName",
-                              json_stringn((const char *)node_name.data, node_name.size_bytes));
+    json_object_del(json_object_get(pod, "spec"), "schedulingGates");
+    json_object_set_new(json_object_get(pod, "spec"), "nodeName",
+                        json_stringn((const char *)node_name.data, node_name.size_bytes));
     model_json_dump_into(pod, ret_body);
 }
 
@@ -217,8 +217,8 @@ static void copy_images(const json_t *from, json_t *spec)
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         const json_t *sources = json_object_get(from, lists[i]);
         for (size_t k = 0; k < json_array_size(sources); k++)
-            (void)json_object_set(json_array_get(json_object_get(spec, lists[i]), k), "image",
-                                  json_object_get(json_array_get(sources, k), "image"));
+            json_object_set(json_array_get(json_object_get(spec, lists[i]), k), "image",
+                            json_object_get(json_array_get(sources, k), "image"));
     }
 }
 

@@ -307,12 +307,12 @@ static const char *expand_sub_path(struct builder *builder, const struct kube_co
                  &sub_path, &text);
     *builder->fault = (struct model_process_fault){.field = "volumeMounts", .index = index};
     if (text.overflowed)
-        (void)error_set(builder->error, ERROR_LIMIT, "subPathExpr expands to more than %d bytes",
-                        SUB_PATH_BYTES_MAX);
+        error_set(builder->error, ERROR_LIMIT, "subPathExpr expands to more than %d bytes",
+                  SUB_PATH_BYTES_MAX);
     else if (sub_path.unknown != NULL &&
              !may_be_defined_later(builder, container, sub_path.unknown))
-        (void)error_set(builder->error, ERROR_INVALID,
-                        "subPathExpr uses the undefined variable %.100s", sub_path.unknown);
+        error_set(builder->error, ERROR_INVALID, "subPathExpr uses the undefined variable %.100s",
+                  sub_path.unknown);
     else
         kept = keep(builder, buf_text(&text), text.size_bytes);
     return kept;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -58,7 +59,7 @@ static size_t find(const json_t *volumes, const char *name)
 static void add(json_t *volumes, const char *name, const char *claim)
 {
     /* Ignore a failure: it means that `volumes` is not a list, which decoding rejects later. */
-    (void)json_array_append_new(
+    json_array_append_new(
         volumes, model_json_require(json_pack("{s:s, s:{s:s}}", "name", name,
                                               "persistentVolumeClaim", "claimName", claim)));
 }
@@ -69,8 +70,8 @@ void model_claim_templates_mount(const json_t *templates, const char *pod_name, 
         const char *name = name_of(template);
         json_t *volumes = model_json_ensure(pod_spec, "volumes", json_array);
         char claim[MODEL_NAME_CHARS_MAX + 1];
-        (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
-        (void)json_array_remove(volumes, find(volumes, name));
+        TEXT_FORMAT(claim, "%s-%s", name, pod_name);
+        json_array_remove(volumes, find(volumes, name));
         add(volumes, name, claim);
     }
 }
@@ -80,7 +81,7 @@ void model_claim_templates_mount_index(const json_t *job, const char *suffix, js
     json_auto_t *templates = model_claim_templates_of_job(job);
     JSON_ARRAY_FOREACH (template, templates) {
         const json_t *volume = field_find(field_at(pod_spec, "volumes"), "name", name_of(template));
-        (void)json_object_set_new(json_object_get(volume, "persistentVolumeClaim"), "claimName",
-                                  json_sprintf("%s-%s", name_of(template), suffix));
+        json_object_set_new(json_object_get(volume, "persistentVolumeClaim"), "claimName",
+                            json_sprintf("%s-%s", name_of(template), suffix));
     }
 }

@@ -21,8 +21,8 @@ bool model_pod_same_containers(struct bytes before, struct bytes after)
     json_auto_t *was = slice_parse(slice_member(before, "spec"));
     json_auto_t *is = slice_parse(slice_member(after, "spec"));
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        (void)json_object_del(was, fields[i]);
-        (void)json_object_del(is, fields[i]);
+        json_object_del(was, fields[i]);
+        json_object_del(is, fields[i]);
     }
     model_pod_remove_sizes(was);
     model_pod_remove_sizes(is);

@@ -55,13 +55,13 @@ static void put_amount(json_t *container, const char *list, bool is_cpu, uint64_
     json_t *resources = unshare_member(container, "resources");
     json_t *amounts = unshare_member(resources, list);
     if (amount == 0 && otherwise == 0)
-        (void)json_object_del(amounts, name);
+        json_object_del(amounts, name);
     else
         model_json_put(amounts, name,
                        json_string((is_cpu ? model_quantity_format_milli
                                            : model_quantity_format_whole)(amount, text)));
     if (json_object_size(amounts) == 0)
-        (void)json_object_del(resources, list);
+        json_object_del(resources, list);
 }
 
 void model_container_set_size(json_t *container, struct container_size size)
@@ -122,13 +122,13 @@ static void remove_size(json_t *container)
     json_t *resources = json_object_get(container, "resources");
     for (size_t i = 0; i < MODEL_COUNT(lists); i++) {
         json_t *amounts = json_object_get(resources, lists[i]);
-        (void)json_object_del(amounts, "cpu");
-        (void)json_object_del(amounts, "memory");
+        json_object_del(amounts, "cpu");
+        json_object_del(amounts, "memory");
         if (json_object_size(amounts) == 0)
-            (void)json_object_del(resources, lists[i]);
+            json_object_del(resources, lists[i]);
     }
     if (json_object_size(resources) == 0)
-        (void)json_object_del(container, "resources");
+        json_object_del(container, "resources");
 }
 
 void model_pod_remove_sizes(json_t *spec)

@@ -14,7 +14,7 @@ __attribute__((format(printf, 2, 3))) static void set_status(struct pod_state *s
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(state->status, sizeof(state->status), format, arguments);
+    vsnprintf(state->status, sizeof(state->status), format, arguments);
     va_end(arguments);
 }
 
@@ -39,7 +39,7 @@ static void count_restarts(struct pod_state *state, const json_t *status, wall_m
     if (timestamp_parse(field_text(status, "lastState.terminated.finishedAt"), &finished_wall_ms) &&
         finished_wall_ms > *last_wall_ms && now_wall_ms >= finished_wall_ms) {
         *last_wall_ms = finished_wall_ms;
-        (void)duration_format(now_wall_ms - finished_wall_ms, state->restarted);
+        duration_format(now_wall_ms - finished_wall_ms, state->restarted);
     }
 }
 

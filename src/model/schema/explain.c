@@ -35,7 +35,7 @@ __attribute__((format(printf, 2, 3))) static void sentence(struct buf *text, con
     char words[400];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(words, sizeof(words), format, arguments);
+    vsnprintf(words, sizeof(words), format, arguments);
     va_end(arguments);
     buf_printf(text, "%s%s.", text->size_bytes > 0 ? " " : "", words);
 }

@@ -7,7 +7,6 @@
 void model_check_pod_security_context(struct model_checker *checker, json_t *object,
                                       const struct model_path *path)
 {
-    (void)path;
     model_check_drop_default(checker, object, "supplementalGroupsPolicy", "Merge");
 }
 

@@ -19,10 +19,10 @@ const char *model_amount_bytes(uint64_t bytes, char text[static MODEL_AMOUNT_TEX
     }
     uint64_t tenth = rest * 10 / 1024;
     if (bytes < 10 && tenth > 0)
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64 "%s", bytes, tenth,
-                       units[unit]);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64 "%s", bytes, tenth,
+                 units[unit]);
     else
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 "%s", bytes, units[unit]);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 "%s", bytes, units[unit]);
     return text;
 }
 
@@ -32,13 +32,13 @@ const char *model_amount_cores(uint64_t milli, char text[static MODEL_AMOUNT_TEX
     uint64_t hundredths = (milli + 9) / 10;
     uint64_t rest = hundredths % 100;
     if (rest == 0)
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, hundredths / 100);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, hundredths / 100);
     else if (rest % 10 == 0)
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64, hundredths / 100,
-                       rest / 10);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64, hundredths / 100,
+                 rest / 10);
     else
-        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%02" PRIu64,
-                       hundredths / 100, rest);
+        snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%02" PRIu64, hundredths / 100,
+                 rest);
     return text;
 }
 
@@ -49,7 +49,7 @@ static const char *format(bool cpu, bool memory, uint64_t value,
         return model_amount_cores(value, text);
     if (memory)
         return model_amount_bytes(value, text);
-    (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
+    snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
     return text;
 }
 
@@ -71,7 +71,7 @@ const char *model_amount_used(const char *resource, const char *used, const char
         (void)format(cpu, memory, used_value, left);
     if (whole_known)
         (void)format(cpu, memory, whole_value, right);
-    (void)snprintf(text, 2 * MODEL_AMOUNT_TEXT_BYTES_MAX, "%s/%s", left, right);
+    snprintf(text, 2 * MODEL_AMOUNT_TEXT_BYTES_MAX, "%s/%s", left, right);
     if (ret_percent != NULL)
         *ret_percent = used_known && whole_known && whole_value >= 100
                            ? used_value / (whole_value / 100)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/units/timestamp.h"
 
 #define NAME_CHARS_MAX 64
@@ -12,7 +13,7 @@ const struct zone *zone_find(const char *name)
     char word[NAME_CHARS_MAX + 3];
     if (name[0] == '\0' || strlen(name) > NAME_CHARS_MAX || strchr(name, ' ') != NULL)
         return NULL;
-    (void)snprintf(word, sizeof(word), " %s ", name);
+    TEXT_FORMAT(word, " %s ", name);
     for (size_t i = 0; i < zones_count; i++)
         if (strstr(zones[i].names, word) != NULL)
             return &zones[i];

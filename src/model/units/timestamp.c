@@ -128,8 +128,8 @@ const char *duration_format(uint64_t duration_ms, char text[static TIMESTAMP_TEX
     int length = snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "%" PRIu64 "%c",
                           seconds / table[i].unit_s, table[i].unit);
     if (rest > 0)
-        (void)snprintf(text + length, TIMESTAMP_TEXT_BYTES_MAX - (size_t)length, "%" PRIu64 "%c",
-                       rest, table[i].rest);
+        snprintf(text + length, TIMESTAMP_TEXT_BYTES_MAX - (size_t)length, "%" PRIu64 "%c", rest,
+                 table[i].rest);
     return text;
 }
 
@@ -138,7 +138,7 @@ const char *timestamp_format_age(const char *since, wall_ms_t now_wall_ms,
 {
     wall_ms_t since_wall_ms = 0;
     if (!timestamp_parse(since, &since_wall_ms)) {
-        (void)snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "<unknown>");
+        snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "<unknown>");
         return text;
     }
     /* Clock skew between nodes can put the timestamp in the future. */

@@ -7,6 +7,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -219,9 +220,9 @@ static void check_port(struct model_checker *checker, const json_t *port, size_t
     const char *name = model_json_text(port, "name");
     const char *protocol = model_json_text(port, "protocol");
     char number[32];
-    snprintf(number, sizeof(number), "%" JSON_INTEGER_FORMAT "/%.4s",
-             json_integer_value(json_object_get(port, "containerPort")),
-             protocol != NULL ? protocol : "");
+    TEXT_FORMAT(number, "%" JSON_INTEGER_FORMAT "/%.4s",
+                json_integer_value(json_object_get(port, "containerPort")),
+                protocol != NULL ? protocol : "");
     size_t same_name = name != NULL ? first_with(names, name, index) : index;
     bool numbered = json_object_get(port, "containerPort") != NULL;
     size_t same_number = numbered ? first_with(numbers, number, index) : index;
@@ -261,7 +262,7 @@ void model_check_drop_default(const struct model_checker *checker, json_t *objec
                               const char *value)
 {
     if (checker->is_minimal && strcmp(field_text(object, name), value) == 0)
-        (void)json_object_del(object, name);
+        json_object_del(object, name);
 }
 
 static void check_recursive_read_only(struct model_checker *checker, json_t *mount,

@@ -202,11 +202,11 @@ static bool check_custom(struct model_checker *checker, json_t *json, const char
     info.key_type = key_type;
     checker->kind = info.kind;
     for (size_t i = 0; i < info.schema->fields_count; i++)
-        (void)json_object_set(given, info.schema->fields[i].name,
-                              json_object_get(json, info.schema->fields[i].name));
+        json_object_set(given, info.schema->fields[i].name,
+                        json_object_get(json, info.schema->fields[i].name));
     check_generated_name(checker, json);
     json_auto_t *head = model_check_object(checker, info.schema, given, MODEL_PATH_ROOT);
-    (void)json_object_update(object, head);
+    json_object_update(object, head);
     model_check_finish_object(checker, &info, object, namespace_default, ret_object);
     return checker->errors_count == 0;
 }

@@ -313,7 +313,7 @@ static void check_scheduling(struct model_checker *checker, json_t *object,
     json_auto_t *gates = model_json_require(json_object());
     /* The default is not stored, so that naming it does not change the template hash. */
     if (scheduler != NULL && strcmp(scheduler, MODEL_SCHEDULER_DEFAULT) == 0)
-        (void)json_object_del(object, "schedulerName");
+        json_object_del(object, "schedulerName");
     check_names(checker, object, "schedulingGates", gates, path);
     if (json_object_get(object, "schedulingGates") != NULL &&
         json_object_get(object, "nodeName") != NULL)

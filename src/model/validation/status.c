@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -72,7 +73,7 @@ static bool is_time(const char *text)
 {
     char seconds[TIMESTAMP_TEXT_BYTES_MAX], again[TIMESTAMP_TEXT_BYTES_MAX];
     wall_ms_t wall_ms = 0;
-    (void)snprintf(seconds, sizeof(seconds), "%.*sZ", SECONDS_CHARS, text);
+    TEXT_FORMAT(seconds, "%.*sZ", SECONDS_CHARS, text);
     if (strlen(text) <= SECONDS_CHARS || !timestamp_parse(seconds, &wall_ms) ||
         strcmp(timestamp_format(wall_ms, again), seconds) != 0)
         return false;
@@ -204,11 +205,11 @@ static json_t *check_field(struct model_checker *checker, const struct protobuf_
     }
     json_t *checked = model_json_require(is_list ? json_array() : json_object());
     for (size_t i = 0; i < json_array_size(json); i++)
-        (void)json_array_append_new(checked, check_value(checker, field, json_array_get(json, i),
-                                                         MODEL_PATH_INDEX(path, i)));
+        json_array_append_new(checked, check_value(checker, field, json_array_get(json, i),
+                                                   MODEL_PATH_INDEX(path, i)));
     JSON_OBJECT_FOREACH (key, value, json)
-        (void)json_object_set_new(
-            checked, key, check_value(checker, field, value, MODEL_PATH_MAP_KEY(path, key)));
+        json_object_set_new(checked, key,
+                            check_value(checker, field, value, MODEL_PATH_MAP_KEY(path, key)));
     return checked;
 }
 
@@ -222,7 +223,7 @@ static json_t *check_message(struct model_checker *checker, const struct protobu
         if (field == NULL)
             model_check_report(checker, at, MODEL_REASON_UNKNOWN_FIELD, "unknown field");
         else if (!json_is_null(value))
-            (void)json_object_set_new(object, key, check_field(checker, field, value, at));
+            json_object_set_new(object, key, check_field(checker, field, value, at));
     }
     check_meaning(checker, message->name, object, path);
     return object;
@@ -269,11 +270,11 @@ static void normalize_field(const struct protobuf_field *field, json_t *parent)
     json_t *value = json_object_get(parent, field->name);
     bool is_integer = field->type == PROTOBUF_INT32 || field->type == PROTOBUF_INT64;
     if (field->form == PROTOBUF_ALWAYS && is_integer && value == NULL)
-        (void)json_object_set_new(parent, field->name, json_integer(0));
+        json_object_set_new(parent, field->name, json_integer(0));
     else if (field->form == PROTOBUF_OMITEMPTY && field->type == PROTOBUF_MESSAGE && value == NULL)
-        (void)json_object_set_new(parent, field->name, json_object());
+        json_object_set_new(parent, field->name, json_object());
     else if (field->form == PROTOBUF_OMITEMPTY && is_zero_scalar(value))
-        (void)json_object_del(parent, field->name);
+        json_object_del(parent, field->name);
 }
 
 void model_status_normalize(const char *api_version, const char *kind, json_t *object)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/units/timestamp.h"
 
@@ -18,7 +19,7 @@ json_t *model_time_json(int64_t seconds, int32_t microseconds)
     const struct timestamp_date date = timestamp_split((uint64_t)(seconds + SHIFT_SECONDS));
     char fraction[16] = "";
     if (microseconds >= 0)
-        (void)snprintf(fraction, sizeof(fraction), ".%06d", (int)microseconds);
+        TEXT_FORMAT(fraction, ".%06d", (int)microseconds);
     return model_json_require(json_sprintf("%04u-%02u-%02uT%02u:%02u:%02u%sZ",
                                            date.year - SHIFT_YEARS, date.month, date.day, date.hour,
                                            date.minute, date.second, fraction));
@@ -99,7 +100,7 @@ static void check(struct model_checker *checker, json_t *object, const char *nam
                            "invalid value '%.*s': must be a time such as 2030-01-31T08:00:00%sZ",
                            MODEL_SHOWN_CHARS_MAX, text, micro ? ".000000" : "");
     else if (seconds == MODEL_TIME_SECONDS_MIN && microseconds <= 0)
-        (void)json_object_del(object, name);
+        json_object_del(object, name);
     else
         model_json_put(object, name, model_time_json(seconds, microseconds));
 }

@@ -133,7 +133,6 @@ void model_check_csi_volume_source(struct model_checker *checker, json_t *object
 void model_decode_csi(struct model_arena *arena, const struct kube_volume *source,
                       struct model_volume *volume)
 {
-    (void)arena;
     volume->csi = source->csi;
     volume->read_only = source->csi->read_only;
 }
@@ -146,9 +145,9 @@ void model_decode_source(struct model_arena *arena, const struct kube_volume *so
     model_json_prepare();
     json_auto_t *description = model_json_require(json_object());
     KUBE_FOREACH (attribute, source->csi->volume_attributes)
-        (void)json_object_set_new(description, attribute.key, json_string(attribute.value));
+        json_object_set_new(description, attribute.key, json_string(attribute.value));
     if (secret[0] != '\0')
-        (void)json_object_set_new(description, "secret", json_string(secret));
+        json_object_set_new(description, "secret", json_string(secret));
     MEM_AUTO char *text = model_json_dump(description, &size_bytes);
     volume->csi = source->csi;
     volume->source = model_arena_text(arena, text, size_bytes);
@@ -162,16 +161,15 @@ void model_source_name(const char *namespace_name, const uint8_t *namespace_uid,
     char uid[33], hash[MODEL_SOURCE_HASH_CHARS + 1] = "";
     hex_encode(namespace_uid != NULL ? namespace_uid : (const uint8_t[16]){0}, 16, uid);
     if (description != NULL) {
-        (void)crypto_hash_sha256(digest, (const uint8_t *)description, strlen(description));
+        crypto_hash_sha256(digest, (const uint8_t *)description, strlen(description));
         hex_encode(digest, MODEL_SOURCE_HASH_CHARS / 2, hash);
     }
-    (void)snprintf(ret_name, MODEL_SOURCE_NAME_BYTES, "%.*s.%s.%s", MODEL_NAMESPACE_CHARS_MAX,
-                   namespace_name, uid, hash);
+    snprintf(ret_name, MODEL_SOURCE_NAME_BYTES, "%.*s.%s.%s", MODEL_NAMESPACE_CHARS_MAX,
+             namespace_name, uid, hash);
 }
 
 void model_source_namespace(const char *name,
                             char ret_namespace[static MODEL_NAMESPACE_CHARS_MAX + 1])
 {
-    (void)snprintf(ret_namespace, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)strcspn(name, "."),
-                   name);
+    snprintf(ret_namespace, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)strcspn(name, "."), name);
 }

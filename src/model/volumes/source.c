@@ -133,7 +133,7 @@ json_t *model_volume_describe_remote(const struct model_volume_type *type, const
         buf_printf(&options, ",%s", option);
         problem = type->option_problem(option);
         if (problem != NULL)
-            (void)error_set(error, ERROR_UNSUPPORTED, "mount option '%.40s' %s", option, problem);
+            error_set(error, ERROR_UNSUPPORTED, "mount option '%.40s' %s", option, problem);
     }
     if (problem == NULL)
         json = json_pack("{s:s, s:s, s:s, s:s}", "type", type->name, "server", volume.server,

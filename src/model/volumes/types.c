@@ -26,7 +26,6 @@ void model_check_empty_dir_volume_source(struct model_checker *checker, json_t *
 static void decode_empty_dir(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    (void)arena;
     const char *medium = source->empty_dir->medium;
     volume->memory = strcmp(medium, "Memory") == 0;
     volume->has_huge_pages = model_is_huge_medium(medium);
@@ -49,7 +48,6 @@ void model_check_pod_host_path(struct model_checker *checker, json_t *object,
 static void decode_host_path(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    (void)arena;
     volume->host_path = source->host_path->path;
     volume->host_path_type = source->host_path->type;
 }
@@ -59,7 +57,6 @@ static void decode_host_path(struct model_arena *arena, const struct kube_volume
 static void decode_claim(struct model_arena *arena, const struct kube_volume *source,
                          struct model_volume *volume)
 {
-    (void)arena;
     volume->claim = source->persistent_volume_claim->claim_name;
     volume->read_only = source->persistent_volume_claim->read_only;
 }
@@ -82,7 +79,6 @@ void model_check_persistent_volume_claim_template(struct model_checker *checker,
 static void decode_ephemeral(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    (void)arena;
     const struct kube_persistent_volume_claim_spec *claim =
         source->ephemeral->volume_claim_template->spec;
     (void)model_quantity_parse_whole(model_pairs_text(&claim->resources->requests, "storage"),
@@ -94,7 +90,6 @@ static void decode_ephemeral(struct model_arena *arena, const struct kube_volume
 static void decode_nfs(struct model_arena *arena, const struct kube_volume *source,
                        struct model_volume *volume)
 {
-    (void)arena;
     volume->server = source->nfs->server;
     volume->path = source->nfs->path;
     volume->read_only = source->nfs->read_only;
@@ -107,7 +102,6 @@ void model_check_image_volume_source(struct model_checker *checker, json_t *obje
                                      const struct model_path *path)
 {
     const char *reference = model_json_text(object, "reference");
-    (void)checker, (void)path;
     if (reference != NULL && json_object_get(object, "pullPolicy") == NULL)
         model_json_put(
             object, "pullPolicy",
@@ -117,7 +111,6 @@ void model_check_image_volume_source(struct model_checker *checker, json_t *obje
 static void decode_image(struct model_arena *arena, const struct kube_volume *source,
                          struct model_volume *volume)
 {
-    (void)arena;
     volume->image = source->image->reference;
     volume->pull_policy = source->image->pull_policy;
     volume->read_only = true;

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define SPACE " \t\r\n"
 
@@ -14,7 +15,7 @@ static json_t *array_of(const struct dockerfile_instruction *instruction)
 {
     json_t *array = json_array();
     for (size_t i = 0; i < instruction->words_count; i++)
-        (void)json_array_append_new(array, json_string(instruction->words[i]));
+        json_array_append_new(array, json_string(instruction->words[i]));
     return array;
 }
 
@@ -26,7 +27,7 @@ json_t *apply_command_of(struct applier *applier, const struct dockerfile_instru
     json_t *shell = json_object_get(config_of(applier->config), "Shell");
     json_t *argv =
         json_array_size(shell) > 0 ? json_copy(shell) : json_pack("[s, s]", "/bin/sh", "-c");
-    (void)json_array_append_new(argv, json_string(command));
+    json_array_append_new(argv, json_string(command));
     return argv;
 }
 
@@ -35,19 +36,16 @@ json_t *apply_command_of(struct applier *applier, const struct dockerfile_instru
 static int apply_arg(struct applier *applier, const struct dockerfile_instruction *instruction,
                      struct step *step, struct error *error)
 {
-    (void)step;
     return scope_declare(&applier->scope, instruction, error);
 }
 
 static int apply_cmd(struct applier *applier, const struct dockerfile_instruction *instruction,
                      struct step *step, struct error *error)
 {
-    (void)step;
-    (void)error;
     applier->has_command = true;
-    (void)json_object_set_new(config_of(applier->config), "ArgsEscaped", json_true());
-    (void)json_object_set_new(config_of(applier->config), "Cmd",
-                              apply_command_of(applier, instruction, instruction->words[0]));
+    json_object_set_new(config_of(applier->config), "ArgsEscaped", json_true());
+    json_object_set_new(config_of(applier->config), "Cmd",
+                        apply_command_of(applier, instruction, instruction->words[0]));
     return 0;
 }
 
@@ -55,13 +53,11 @@ static int apply_entrypoint(struct applier *applier,
                             const struct dockerfile_instruction *instruction, struct step *step,
                             struct error *error)
 {
-    (void)step;
-    (void)error;
-    (void)json_object_set_new(config_of(applier->config), "Entrypoint",
-                              apply_command_of(applier, instruction, instruction->words[0]));
+    json_object_set_new(config_of(applier->config), "Entrypoint",
+                        apply_command_of(applier, instruction, instruction->words[0]));
     /* Drop the base image's CMD, which was meant for the old entrypoint. */
     if (!applier->has_command)
-        (void)json_object_del(config_of(applier->config), "Cmd");
+        json_object_del(config_of(applier->config), "Cmd");
     return 0;
 }
 
@@ -83,7 +79,6 @@ static int apply_env(struct applier *applier, const struct dockerfile_instructio
                      struct step *step, struct error *error)
 {
     const char **texts = expand_words(applier, instruction, error);
-    (void)step;
     for (size_t i = 0; texts != NULL && i < instruction->words_count; i += 2) {
         if (texts[i][0] == '\0' || strchr(texts[i], '=') != NULL)
             return error_set(error, ERROR_INVALID, "invalid variable name \"%s\"", texts[i]);
@@ -98,7 +93,6 @@ static int apply_label(struct applier *applier, const struct dockerfile_instruct
                        struct step *step, struct error *error)
 {
     const char **texts = expand_words(applier, instruction, error);
-    (void)step;
     for (size_t i = 0; texts != NULL && i < instruction->words_count; i += 2)
         config_add_member(applier->config, "Labels", texts[i], json_string(texts[i + 1]));
     return texts != NULL ? 0 : -1;
@@ -122,7 +116,7 @@ static int add_ports(json_t *config, const char *text, struct error *error)
         return error_set(error, ERROR_INVALID,
                          "invalid port \"%.60s\"; expected a value like 8080 or 53/udp", text);
     for (; first <= last; first++) {
-        (void)snprintf(name, sizeof(name), "%lu/%s", first, *protocol);
+        TEXT_FORMAT(name, "%lu/%s", first, *protocol);
         config_add_member(config, "ExposedPorts", name, json_object());
     }
     return 0;
@@ -133,7 +127,6 @@ static int apply_expose(struct applier *applier, const struct dockerfile_instruc
 {
     const char **texts = expand_words(applier, instruction, error);
     int result = texts != NULL ? 0 : -1;
-    (void)step;
     for (size_t i = 0; result == 0 && i < instruction->words_count; i++) {
         MEM_AUTO char *text = mem_strdup(texts[i]);
         char *rest = NULL;
@@ -148,7 +141,6 @@ static int apply_volume(struct applier *applier, const struct dockerfile_instruc
                         struct step *step, struct error *error)
 {
     const char **texts = expand_words(applier, instruction, error);
-    (void)step;
     for (size_t i = 0; texts != NULL && i < instruction->words_count; i++) {
         if (texts[i][strspn(texts[i], SPACE)] == '\0')
             return error_set(error, ERROR_INVALID, "a volume path is empty");
@@ -195,13 +187,13 @@ static int add_check_options(json_t *check, const struct dockerfile_instruction 
                              "--%s must be a duration of at least 1ms, such as 30s",
                              durations[i][0]);
         if (duration_ns != 0)
-            (void)json_object_set_new(check, durations[i][1], json_integer(duration_ns));
+            json_object_set_new(check, durations[i][1], json_integer(duration_ns));
     }
     const char *retries = dockerfile_flag(instruction, "retries");
     if (retries != NULL && (retries[strspn(retries, "0123456789")] != '\0' || strlen(retries) > 9))
         return error_set(error, ERROR_INVALID, "--retries must be a number");
     if (retries != NULL && strtol(retries, NULL, 10) > 0)
-        (void)json_object_set_new(check, "Retries", json_integer(strtol(retries, NULL, 10)));
+        json_object_set_new(check, "Retries", json_integer(strtol(retries, NULL, 10)));
     return 0;
 }
 
@@ -211,12 +203,11 @@ static int apply_healthcheck(struct applier *applier,
 {
     json_t *test = array_of(instruction);
     json_t *check = json_pack("{s:o}", "Test", test);
-    (void)step;
-    (void)json_array_insert_new(test, 0,
-                                json_string(instruction->words_count == 0 ? "NONE"
-                                            : instruction->is_exec        ? "CMD"
-                                                                          : "CMD-SHELL"));
-    (void)json_object_set_new(config_of(applier->config), "Healthcheck", check);
+    json_array_insert_new(test, 0,
+                          json_string(instruction->words_count == 0 ? "NONE"
+                                      : instruction->is_exec        ? "CMD"
+                                                                    : "CMD-SHELL"));
+    json_object_set_new(config_of(applier->config), "Healthcheck", check);
     return instruction->words_count > 0 ? add_check_options(check, instruction, error) : 0;
 }
 
@@ -224,10 +215,8 @@ static int apply_onbuild(struct applier *applier, const struct dockerfile_instru
                          struct step *step, struct error *error)
 {
     json_t *config = config_of(applier->config);
-    (void)step;
-    (void)error;
     if (json_object_get(config, "OnBuild") == NULL)
-        (void)json_object_set_new(config, "OnBuild", json_array());
+        json_object_set_new(config, "OnBuild", json_array());
     return json_array_append_new(json_object_get(config, "OnBuild"),
                                  json_string(instruction->words[0]));
 }
@@ -236,16 +225,12 @@ static int apply_maintainer(struct applier *applier,
                             const struct dockerfile_instruction *instruction, struct step *step,
                             struct error *error)
 {
-    (void)step;
-    (void)error;
     return json_object_set_new(applier->config, "author", json_string(instruction->words[0]));
 }
 
 static int apply_shell(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error)
 {
-    (void)step;
-    (void)error;
     return json_object_set_new(config_of(applier->config), "Shell", array_of(instruction));
 }
 
@@ -263,7 +248,6 @@ static int apply_stopsignal(struct applier *applier,
                             const struct dockerfile_instruction *instruction, struct step *step,
                             struct error *error)
 {
-    (void)step;
     if (set_text(applier, instruction, "StopSignal", error) < 0)
         return -1;
     const char *text = config_text(applier->config, "StopSignal");
@@ -276,7 +260,6 @@ static int apply_stopsignal(struct applier *applier,
 static int apply_user(struct applier *applier, const struct dockerfile_instruction *instruction,
                       struct step *step, struct error *error)
 {
-    (void)step;
     return set_text(applier, instruction, "User", error);
 }
 

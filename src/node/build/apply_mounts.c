@@ -60,7 +60,7 @@ static int add_field(json_t *fields, char *value, struct error *error)
             continue;
         if (value == NULL && !options[i].is_boolean)
             return error_set(error, ERROR_INVALID, "expected %s=VALUE", word);
-        (void)json_object_set_new(fields, options[i].name, json_string(value ? value : "true"));
+        json_object_set_new(fields, options[i].name, json_string(value ? value : "true"));
         return 0;
     }
     return error_set(error, ERROR_INVALID, "unknown option \"%.60s\"", word);
@@ -101,8 +101,7 @@ static const char *read_text(struct reading *reading, const char *name)
 static void reject(struct reading *reading, const char *name, const char *text)
 {
     if (!reading->failed)
-        (void)error_set(reading->error, ERROR_INVALID, "invalid value \"%.60s\" for %s", text,
-                        name);
+        error_set(reading->error, ERROR_INVALID, "invalid value \"%.60s\" for %s", text, name);
     reading->failed = true;
 }
 

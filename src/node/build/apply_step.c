@@ -4,6 +4,7 @@
 #include "apply.h"
 #include "base/ascii.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "dockerfile/mode.h"
 #include "files.h"
 
@@ -210,7 +211,7 @@ static int plan_target(struct applier *applier, const char *word, struct step *s
         return -1;
     if (path_base(text)[0] != '\0' && strcmp(path_base(text), ".") != 0)
         return 0;
-    (void)snprintf(directory, sizeof(directory), "%s/", step->target);
+    TEXT_FORMAT(directory, "%s/", step->target);
     return plan_keep(applier->scope.build, directory, &step->target, error);
 }
 

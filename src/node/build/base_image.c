@@ -26,16 +26,16 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
     json_error_t where;
     json_t *document = NULL;
     if (image_store_blob(store, digest, &fd) == IMAGE_BLOB_NONE) {
-        (void)error_set(error, ERROR_NOT_FOUND, "blob %s is missing", digest);
+        error_set(error, ERROR_NOT_FOUND, "blob %s is missing", digest);
         return NULL;
     }
     if (lseek(fd, 0, SEEK_END) <= (off_t)DOCUMENT_BYTES_MAX && lseek(fd, 0, SEEK_SET) == 0)
         document = json_loadfd(fd, 0, &where);
-    (void)close(fd);
+    close(fd);
     if (json_is_object(document))
         return document;
     json_decref(document);
-    (void)error_set(error, ERROR_CORRUPT, "blob %s is corrupt", digest);
+    error_set(error, ERROR_CORRUPT, "blob %s is corrupt", digest);
     return NULL;
 }
 

@@ -21,8 +21,8 @@ int prefix_location(const struct build *build, const struct dockerfile_instructi
                     struct error *error)
 {
     size_t length = strcspn(instruction->source, " \t");
-    (void)error_prefix(error, "%s:%u: %.*s", build->file, instruction->line, (int)length,
-                       instruction->source);
+    error_prefix(error, "%s:%u: %.*s", build->file, instruction->line, (int)length,
+                 instruction->source);
     return -1;
 }
 
@@ -40,7 +40,7 @@ static int remove_layers(const struct build *build, struct error *error)
             dirtree_remove(build->work_fd, entry->d_name) < 0)
             result = error_set_errno(error, errno, "%s/%s", build->work_dir, entry->d_name);
     if (dir != NULL)
-        (void)closedir(dir);
+        closedir(dir);
     return result;
 }
 
@@ -126,10 +126,10 @@ static int add_image(struct build *build, struct stage *stage, size_t tags_count
                      char id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     json_auto_t *document = stage_document(stage);
-    (void)json_object_del(document, IMAGE_NAMESPACE_MEMBER); /* The base image may have one. */
+    json_object_del(document, IMAGE_NAMESPACE_MEMBER); /* The base image may have one. */
     if (build->options->namespace_name[0] != '\0')
-        (void)json_object_set_new(document, IMAGE_NAMESPACE_MEMBER,
-                                  json_string(build->options->namespace_name));
+        json_object_set_new(document, IMAGE_NAMESPACE_MEMBER,
+                            json_string(build->options->namespace_name));
     int result = image_archive_add_image(&build->archive, document, stage->tree.layers,
                                          build->options->tags, tags_count, id, error);
     for (long i = stage - build->stages; i >= 0; i = build->stages[i].parent)
@@ -227,7 +227,7 @@ int build_image(const struct build_options *options, struct error *error)
     };
     arena_init(&build.arena, ARENA_BYTES_MAX);
     arena_init(&build.plan, PLAN_BYTES_MAX);
-    (void)umask(022); /* The modes in an image must not depend on the caller. */
+    umask(022); /* The modes in an image must not depend on the caller. */
     int result = prepare(&build, error);
     if (result == 0)
         result = build_all(&build, error);

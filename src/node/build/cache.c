@@ -13,7 +13,7 @@
 
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16])
 {
-    (void)snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, COMMENT "%s", key);
+    snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, COMMENT "%s", key);
 }
 
 static void add(struct cache *cache, const char *comment, json_t *history, json_t *layer,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "files.h"
 
 static void add_text(struct digest *digest, const char *text)
@@ -28,8 +29,8 @@ static int add_mount(struct digest *digest, const struct build *build,
                      const struct step_mount *mount, struct error *error)
 {
     char text[96];
-    (void)snprintf(text, sizeof(text), "%d %d %u %u %o %ju", mount->type, mount->is_read_only,
-                   mount->uid, mount->gid, mount->mode, (uintmax_t)mount->size_bytes);
+    TEXT_FORMAT(text, "%d %d %u %u %o %ju", mount->type, mount->is_read_only, mount->uid,
+                mount->gid, mount->mode, (uintmax_t)mount->size_bytes);
     add_text(digest, text);
     add_text(digest, mount->target);
     add_text(digest, mount->source);
@@ -49,8 +50,7 @@ int step_key(const struct stage *stage, const struct inputs *inputs,
     const struct step *step = inputs->step;
     struct digest *digest = digest_new();
     int result = 0;
-    (void)snprintf(text, sizeof(text), "2 %d %d %d", step->kind, step->no_network,
-                   step->unpacks_downloads);
+    TEXT_FORMAT(text, "2 %d %d %d", step->kind, step->no_network, step->unpacks_downloads);
     add_text(digest, text);
     add_text(digest, stage->tree.chain);
     add_json(digest, step->argv);

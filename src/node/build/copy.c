@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dockerfile/mode.h"
 #include "files.h"
@@ -100,11 +101,10 @@ static bool link_to_earlier(const struct copier *copier)
     const struct stat *status = &copier->entry->status;
     if (status->st_nlink < 2)
         return false;
-    (void)snprintf(inode, sizeof(inode), "%jx %jx", (uintmax_t)status->st_dev,
-                   (uintmax_t)status->st_ino);
+    TEXT_FORMAT(inode, "%jx %jx", (uintmax_t)status->st_dev, (uintmax_t)status->st_ino);
     const char *earlier = json_string_value(json_object_get(copier->linked, inode));
     if (earlier == NULL) {
-        (void)json_object_set_new(copier->linked, inode, json_string_nocheck(copier->path));
+        json_object_set_new(copier->linked, inode, json_string_nocheck(copier->path));
         return false;
     }
     fd_auto_t fd = path_open_parent(copier->options->root_fd, earlier, false);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -67,7 +68,7 @@ static int merge_archive(const struct copying *copying, int archive_fd, const ch
     int result =
         unpacked.fd < 0 ? -1 : image_unpack_archive(archive_fd, unpacked.fd, &implied, error);
     for (size_t i = 0; i < implied.size_bytes; i += strlen(buf_text(&implied) + i) + 1)
-        (void)json_object_set_new_nocheck(set, buf_text(&implied) + i, json_true());
+        json_object_set_new_nocheck(set, buf_text(&implied) + i, json_true());
     if (result == 0)
         result = copy_files(&unpacked, ".", target, &options, error);
     scratch_remove(copying->build, "archive", unpacked.fd);
@@ -135,7 +136,7 @@ static int copy_one_file(const struct copying *copying, const struct input_match
         path_base(copying->step->target)[0] == '\0' || S_ISDIR(path_type(options->root_fd, target));
     if (path_format(path, target, is_directory ? match->name : "", error) < 0)
         return -1;
-    (void)snprintf(parent, sizeof(parent), "%.*s", (int)(path_base(path) - path), path);
+    TEXT_FORMAT(parent, "%.*s", (int)(path_base(path) - path), path);
     return path_create_directories(options->root_fd, parent, options->owner, error) < 0
                ? -1
                : copy_files(match->source, match->path, path, options, error);

@@ -16,7 +16,7 @@ json_t *config_of(json_t *document)
     json_t *config = json_object_get(document, "config");
     if (!json_is_object(config)) {
         config = json_object();
-        (void)json_object_set_new(document, "config", config);
+        json_object_set_new(document, "config", config);
     }
     return config;
 }
@@ -29,7 +29,7 @@ const char *config_text(json_t *document, const char *key)
 
 void config_set_text(json_t *document, const char *key, const char *text)
 {
-    (void)json_object_set_new(config_of(document), key, json_string(text));
+    json_object_set_new(config_of(document), key, json_string(text));
 }
 
 void config_add_member(json_t *document, const char *key, const char *name, json_t *value)
@@ -37,9 +37,9 @@ void config_add_member(json_t *document, const char *key, const char *name, json
     json_t *members = json_object_get(config_of(document), key);
     if (!json_is_object(members)) {
         members = json_object();
-        (void)json_object_set_new(config_of(document), key, members);
+        json_object_set_new(config_of(document), key, members);
     }
-    (void)json_object_set_new(members, name, value);
+    json_object_set_new(members, name, value);
 }
 
 static long find_env(const json_t *env, const char *name)
@@ -66,12 +66,12 @@ void config_set_env(json_t *document, const char *name, const char *value)
     json_t *env = json_object_get(config_of(document), "Env");
     if (!json_is_array(env)) {
         env = json_array();
-        (void)json_object_set_new(config_of(document), "Env", env);
+        json_object_set_new(config_of(document), "Env", env);
     }
     buf_printf(&text, "%s=%s", name, value);
     long index = find_env(env, name);
     if (index < 0)
-        (void)json_array_append_new(env, json_string(buf_text(&text)));
+        json_array_append_new(env, json_string(buf_text(&text)));
     else
-        (void)json_array_set_new(env, (size_t)index, json_string(buf_text(&text)));
+        json_array_set_new(env, (size_t)index, json_string(buf_text(&text)));
 }

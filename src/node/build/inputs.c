@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "os/file.h"
@@ -35,7 +36,7 @@ void source_close(const struct build *build, const struct source *source)
     if (source->fd < 0 || source->fd == build->context.fd)
         return;
     fd_close(source->fd);
-    (void)snprintf(path, sizeof(path), "%s/from", build->work_dir);
+    TEXT_FORMAT(path, "%s/from", build->work_dir);
     unmount_tree(path);
 }
 
@@ -75,7 +76,7 @@ static int fetch(const struct inputs *inputs, size_t index, struct error *error)
 {
     char name[32];
     const struct input *input = &inputs->step->inputs[index];
-    (void)snprintf(name, sizeof(name), "%zu", index);
+    TEXT_FORMAT(name, "%zu", index);
     fd_auto_t fd = openat(inputs->scratch.fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                           input->kind == INPUT_URL ? 0600 : 0644);
     int result = 0;
@@ -163,7 +164,7 @@ int inputs_each(const struct inputs *inputs, input_visit *visit, void *context, 
         const struct input *input = &step->inputs[i];
         const struct input_match match = {&inputs->scratch, path, input->name,
                                           input->kind == INPUT_URL && step->unpacks_downloads};
-        (void)snprintf(path, sizeof(path), "%zu", i);
+        TEXT_FORMAT(path, "%zu", i);
         result = input->kind == INPUT_PATH ? visit_paths(inputs, input->text, visit, context, error)
                                            : visit(context, &match, error);
     }

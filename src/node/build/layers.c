@@ -44,7 +44,7 @@ static json_t *history_of(const json_t *config, size_t layers_count)
         return json_copy(history);
     history = json_array();
     for (size_t i = 0; i < layers_count; i++)
-        (void)json_array_append_new(history, json_pack("{s:s}", "created_by", "base image"));
+        json_array_append_new(history, json_pack("{s:s}", "created_by", "base image"));
     return history;
 }
 
@@ -91,9 +91,9 @@ void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, con
                     json_t *history)
 {
     image_strings_add(&tree->directories, directory);
-    (void)json_array_append(tree->layers, layer);
-    (void)json_array_append_new(tree->diff_ids, json_string(diff_id));
-    (void)json_array_append_new(tree->history, history);
+    json_array_append(tree->layers, layer);
+    json_array_append_new(tree->diff_ids, json_string(diff_id));
+    json_array_append_new(tree->history, history);
     set_created(tree, json_object_get(history, "created"));
     extend_chain(tree, diff_id);
 }
@@ -103,18 +103,18 @@ void tree_add_empty_step(struct tree *tree, const struct step *step)
     json_t *entry =
         json_pack("{s:s, s:b}", "created_by", step->instruction->source, "empty_layer", 1);
     if (tree->created != NULL)
-        (void)json_object_set_new(entry, "created", json_string(tree->created));
-    (void)json_array_append_new(tree->history, entry);
+        json_object_set_new(entry, "created", json_string(tree->created));
+    json_array_append_new(tree->history, entry);
 }
 
 json_t *stage_document(const struct stage *stage)
 {
     const struct tree *tree = &stage->tree;
     json_t *document = json_copy(stage->config);
-    (void)json_object_set_new(
-        document, "rootfs", json_pack("{s:s, s:O}", "type", "layers", "diff_ids", tree->diff_ids));
-    (void)json_object_set(document, "history", tree->history);
+    json_object_set_new(document, "rootfs",
+                        json_pack("{s:s, s:O}", "type", "layers", "diff_ids", tree->diff_ids));
+    json_object_set(document, "history", tree->history);
     if (tree->created != NULL)
-        (void)json_object_set_new(document, "created", json_string(tree->created));
+        json_object_set_new(document, "created", json_string(tree->created));
     return document;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
@@ -39,7 +40,7 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
     char empty[PATH_MAX];
     struct options options = {.fds_count = 0};
     int result = 0;
-    (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
+    TEXT_FORMAT(empty, "%s/empty", build->work_dir);
     for (size_t i = directories->count; result == 0 && i > 0; i--)
         result = add(&options, i == directories->count ? "lowerdir=" : ":",
                      directories->items[i - 1], error);
@@ -61,7 +62,7 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
         mount("overlay", target, "overlay", MS_NODEV | MS_NOSUID, buf_text(&options.text)) < 0)
         result = error_set_errno(error, errno, "cannot mount the image's layers");
     for (size_t i = 0; i < options.fds_count; i++)
-        (void)close(options.fds[i]);
+        close(options.fds[i]);
     buf_fini(&options.text);
     return result;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -71,7 +72,7 @@ mode_t path_type(int root_fd, const char *path)
 int path_open_parent(int root_fd, const char *path, bool no_links)
 {
     char parent[PATH_MAX + 1];
-    (void)snprintf(parent, sizeof(parent), "/%.*s", (int)(path_base(path) - path), path);
+    TEXT_FORMAT(parent, "/%.*s", (int)(path_base(path) - path), path);
     return root_open(root_fd, parent, no_links);
 }
 

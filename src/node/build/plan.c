@@ -36,7 +36,7 @@ static int begin_stage(struct build *build, struct stage *stage, struct error *e
                     : stage->base != NULL ? json_deep_copy(stage->base->config)
                                           : config_of_scratch();
     stage->variables = parent != NULL ? json_copy(parent->variables) : json_object();
-    (void)json_object_del(config_of(stage->config), "OnBuild");
+    json_object_del(config_of(stage->config), "OnBuild");
     if (config_env(stage->config, "PATH") == NULL)
         config_set_env(stage->config, "PATH", DEFAULT_PATH);
     return scope_import(&(const struct scope){build, stage->variables}, stage->config, error);

@@ -15,8 +15,8 @@ void print_step(struct build *build, const struct step *step, const struct stage
     build->steps_done++;
     if (build->options->quiet)
         return;
-    (void)fprintf(out, "%zu/%zu %.*s%s", build->steps_done, build->steps_count, SOURCE_BYTES_MAX,
-                  source, length > SOURCE_BYTES_MAX ? "..." : "");
+    fprintf(out, "%zu/%zu %.*s%s", build->steps_done, build->steps_count, SOURCE_BYTES_MAX, source,
+            length > SOURCE_BYTES_MAX ? "..." : "");
     (void)fflush(out);
     build->line_open = true;
     build->output_begun = 0;
@@ -28,8 +28,8 @@ void print_output(struct build *build, const void *text, size_t size_bytes)
     if (size_bytes == 0 || build->options->quiet)
         return;
     if (build->line_open && build->output_begun == 0)
-        (void)fputc('\n', out);
-    (void)fwrite(text, 1, size_bytes, out);
+        fputc('\n', out);
+    fwrite(text, 1, size_bytes, out);
     (void)fflush(out);
     build->output_begun += size_bytes;
     build->line_open = ((const char *)text)[size_bytes - 1] != '\n';
@@ -57,11 +57,11 @@ void print_built(const struct build *build, const char *id)
 {
     const struct build_options *options = build->options;
     if (!options->quiet) {
-        (void)fputs("built ", options->out);
+        fputs("built ", options->out);
         for (size_t i = 0; i < options->tags_count; i++)
-            (void)fprintf(options->out, "%s ", options->tags[i]);
+            fprintf(options->out, "%s ", options->tags[i]);
     }
-    (void)fprintf(options->out, "%s\n", id);
+    fprintf(options->out, "%s\n", id);
 }
 
 void print_step_result(struct build *build, const char *what)
@@ -70,10 +70,10 @@ void print_step_result(struct build *build, const char *what)
     if (build->options->quiet)
         return;
     if (build->output_begun > 0 && what[0] != '\0')
-        (void)fprintf(out, "%s%zu/%zu %s\n", build->line_open ? "\n" : "", build->steps_done,
-                      build->steps_count, what);
+        fprintf(out, "%s%zu/%zu %s\n", build->line_open ? "\n" : "", build->steps_done,
+                build->steps_count, what);
     else if (build->line_open)
-        (void)fprintf(out, "%s%s\n", what[0] != '\0' ? "  " : "", what);
+        fprintf(out, "%s%s\n", what[0] != '\0' ? "  " : "", what);
     (void)fflush(out);
     build->line_open = false;
     build->output_begun = 0;

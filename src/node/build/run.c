@@ -11,6 +11,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "os/space.h"
 #include "run_mounts.h"
@@ -45,7 +46,7 @@ static void fail_step(struct runner *runner, const char *message)
 {
     runner->exited = true;
     runner->last = (struct runtime_termination){.exit_code = 128};
-    (void)snprintf(runner->last.message, sizeof(runner->last.message), "%s", message);
+    TEXT_COPY(runner->last.message, message);
 }
 
 /* Fails the step on setup errors, which the runtime would otherwise retry forever. */
@@ -89,7 +90,6 @@ static void on_signal(uv_signal_t *signal, int number)
 {
     struct runner *runner = signal->data;
     struct error ignored = ERROR_INIT;
-    (void)number;
     runner->interrupted = true;
     if (runner->id[0] != '\0')
         (void)runtime_stop_pod(runner->runtime, runner->id, STOP_MS, "interrupted", &ignored);
@@ -106,7 +106,7 @@ static void keep_layer(void *user, const char *pod_id, const char *directory)
 
 static void on_more(void *user)
 {
-    (void)user; /* Nothing to do: the callback only needs to wake the event loop. */
+    /* Nothing to do: the callback only needs to wake the event loop. */
 }
 
 /* ---- Setup and teardown */
@@ -121,7 +121,7 @@ int runner_new(struct build *build, struct runner **ret_runner, struct error *er
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         ASSERT(uv_signal_init(&runner->loop, &runner->signals[i]) == 0);
         runner->signals[i].data = runner;
-        (void)uv_signal_start(&runner->signals[i], on_signal, numbers[i]);
+        uv_signal_start(&runner->signals[i], on_signal, numbers[i]);
         uv_unref((uv_handle_t *)&runner->signals[i]);
     }
     buf_printf(&data_dir, "%s/run", build->work_dir);
@@ -138,7 +138,7 @@ int runner_new(struct build *build, struct runner **ret_runner, struct error *er
         .user = runner, .on_status = on_status, .on_adoption_done = on_adoption_done};
     int result = runtime_open(&config, &callbacks, &runner->runtime, error);
     while (result == 0 && !runner->adopted)
-        (void)uv_run(&runner->loop, UV_RUN_ONCE);
+        uv_run(&runner->loop, UV_RUN_ONCE);
     if (result < 0) {
         runner_free(runner);
         return error_prefix(error, "containers");
@@ -154,7 +154,7 @@ void runner_free(struct runner *runner)
     if (runner->runtime != NULL) {
         runtime_shutdown(runner->runtime, 0, on_quit, runner);
         while (!runner->quit)
-            (void)uv_run(&runner->loop, UV_RUN_ONCE);
+            uv_run(&runner->loop, UV_RUN_ONCE);
         runtime_close(runner->runtime);
     }
     for (size_t i = 0; i < sizeof(runner->signals) / sizeof(runner->signals[0]); i++)
@@ -266,7 +266,7 @@ static void follow(struct runner *runner)
     struct runtime_log *log = NULL;
     struct error ignored = ERROR_INIT;
     while (!runner->exited) {
-        (void)uv_run(&runner->loop, UV_RUN_ONCE);
+        uv_run(&runner->loop, UV_RUN_ONCE);
         if (log == NULL && runtime_log_open(runner->runtime, runner->id, &options, on_more, runner,
                                             &log, &ignored) < 0)
             log = NULL;
@@ -304,7 +304,7 @@ static int step_result(const struct runner *runner, struct error *error)
 
 bool runner_is_interrupted(struct runner *runner)
 {
-    (void)uv_run(&runner->loop, UV_RUN_NOWAIT);
+    uv_run(&runner->loop, UV_RUN_NOWAIT);
     return runner->interrupted;
 }
 
@@ -315,8 +315,8 @@ int runner_run(struct runner *runner, const struct step *step,
     runner->exited = runner->gone = false;
     runner->upper = upper;
     runner->keep_errnum = 0;
-    (void)snprintf(runner->id, sizeof(runner->id), "%016llx%08x%08x",
-                   (unsigned long long)uv_hrtime(), (unsigned int)getpid(), ++runner->number);
+    TEXT_FORMAT(runner->id, "%016llx%08x%08x", (unsigned long long)uv_hrtime(),
+                (unsigned int)getpid(), ++runner->number);
     if (runner->interrupted)
         return error_set(error, ERROR_DENIED, "interrupted");
     if (start(runner, step, directories, error) < 0)
@@ -325,7 +325,7 @@ int runner_run(struct runner *runner, const struct step *step,
     int result = step_result(runner, error);
     if (!runner->gone && runtime_stop_pod(runner->runtime, runner->id, 0, "", &ignored) == 0)
         while (!runner->gone)
-            (void)uv_run(&runner->loop, UV_RUN_ONCE);
+            uv_run(&runner->loop, UV_RUN_ONCE);
     runner->id[0] = '\0';
     return result;
 }

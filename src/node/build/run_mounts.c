@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "os/file.h"
@@ -35,7 +36,7 @@ static const char *keep(struct arena *arena, const char *text)
 static void use_path(const struct preparing *preparing, const char *directory, const char *name)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/%s/%s", preparing->build->work_dir, directory, name);
+    TEXT_FORMAT(path, "%s/%s/%s", preparing->build->work_dir, directory, name);
     preparing->volume->kind = RUNTIME_VOLUME_HOST_PATH;
     preparing->volume->host_path = keep(preparing->arena, path);
 }
@@ -167,7 +168,7 @@ void mounts_expire(const struct build *build)
             (void)dirtree_remove(fd, names.items[i]);
     }
     image_strings_fini(&names);
-    (void)close(fd);
+    close(fd);
 }
 
 /* ---- Secrets and scripts */
@@ -239,7 +240,7 @@ int mounts_create(const struct build *build, const struct step *step, struct mou
     for (size_t i = 0; result >= 0 && i < step->mounts_count; i++) {
         char name[32];
         const struct step_mount *mount = preparing.mount = &step->mounts[i];
-        (void)snprintf(name, sizeof(name), "mount-%zu", i);
+        TEXT_FORMAT(name, "mount-%zu", i);
         preparing.volume = &mounts->volumes[mounts->count];
         preparing.attachment = &mounts->mounts[mounts->count];
         *preparing.volume = (struct runtime_volume){.name = keep(&mounts->arena, name)};
@@ -248,8 +249,7 @@ int mounts_create(const struct build *build, const struct step *step, struct mou
                                                        .read_only = mount->is_read_only};
         result = prepare(&preparing, error);
         if (result < 0)
-            (void)error_prefix(error, "mount %s",
-                               mount->target != NULL ? mount->target : mount->id);
+            error_prefix(error, "mount %s", mount->target != NULL ? mount->target : mount->id);
         mounts->count += result == 0;
     }
     fd_close(preparing.scratch_fd);

@@ -19,14 +19,14 @@ int source_list(int fd, struct image_strings *names, struct error *error)
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     const struct dirent *entry = NULL;
     if (dir == NULL) {
-        (void)error_set_errno(error, errno, "cannot open a directory");
+        error_set_errno(error, errno, "cannot open a directory");
         fd_close(copy);
         return -1;
     }
     while ((entry = readdir(dir)) != NULL)
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             image_strings_add(names, entry->d_name);
-    (void)closedir(dir);
+    closedir(dir);
     image_strings_sort(names);
     return 0;
 }
@@ -54,8 +54,6 @@ struct finder {
 
 static int note_entry(void *context, const struct source_entry *entry, struct error *error)
 {
-    (void)entry;
-    (void)error;
     *(bool *)context = true;
     return 0;
 }
@@ -316,7 +314,6 @@ static int hash_contents(struct digest *digest, int path_fd, struct error *error
 
 static int hash_attribute(void *context, const char *name, struct bytes value, struct error *error)
 {
-    (void)error;
     digest_add(context, name, strlen(name) + 1);
     digest_add(context, &value.size_bytes, sizeof(value.size_bytes));
     digest_add(context, value.data, value.size_bytes);

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "files.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -17,8 +18,8 @@ static int create_upper(struct build *build, const struct tree *tree, char upper
 {
     struct stat status = {.st_mode = 0755};
     unsigned int number = build->directories_count++;
-    (void)snprintf(work, PATH_MAX, "%s/%u.work", build->work_dir, number);
-    (void)snprintf(upper, PATH_MAX, "%s/%u", build->work_dir, number);
+    snprintf(work, PATH_MAX, "%s/%u.work", build->work_dir, number);
+    snprintf(upper, PATH_MAX, "%s/%u", build->work_dir, number);
     if (tree->directories.count > 0)
         (void)stat(tree->directories.items[tree->directories.count - 1], &status);
     if (mkdir(work, 0700) < 0 || mkdir(upper, 0700) < 0 ||
@@ -32,7 +33,7 @@ static int change_files(const struct stage *stage, const struct inputs *inputs, 
                         const char *work, struct error *error)
 {
     char root[PATH_MAX];
-    (void)snprintf(root, sizeof(root), "%s/root", inputs->build->work_dir);
+    TEXT_FORMAT(root, "%s/root", inputs->build->work_dir);
     if (mount_tree(inputs->build, &stage->tree.directories, upper, work, root, error) < 0)
         return -1;
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -48,7 +49,7 @@ static int run(struct build *build, const struct stage *stage, const struct step
     struct image_strings stubs = {.items = NULL};
     struct image_strings directories = {.items = NULL};
     char empty[PATH_MAX];
-    (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
+    TEXT_FORMAT(empty, "%s/empty", build->work_dir);
     if (build->runner == NULL && runner_new(build, &build->runner, error) < 0)
         return -1;
     if (stubs_find(build, step, &stage->tree, &stubs, error) < 0)
@@ -85,7 +86,7 @@ static json_t *history_entry(const struct step *step, const char *key)
     struct tm parts;
     time_t now = time(NULL);
     cache_comment(key, comment);
-    (void)strftime(created, sizeof(created), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &parts));
+    strftime(created, sizeof(created), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &parts));
     return json_pack("{s:s, s:s, s:s}", "created", created, "created_by", step->instruction->source,
                      "comment", comment);
 }
@@ -119,8 +120,8 @@ static bool take_cached(const struct build *build, struct stage *stage, const ch
         build->options->without_cache ? NULL : cache_find(&build->cache, key);
     if (cached == NULL)
         return false;
-    (void)snprintf(directory, sizeof(directory), "%s/layers/%s/fs", build->images_dir,
-                   cached->diff_id + strlen("sha256:"));
+    TEXT_FORMAT(directory, "%s/layers/%s/fs", build->images_dir,
+                cached->diff_id + strlen("sha256:"));
     if (access(directory, F_OK) < 0 ||
         build->options->use_layer(build->options->context, directory, &ERROR_INIT) < 0)
         return false;
@@ -158,7 +159,7 @@ static int finish_step(struct build *build, struct stage *stage, const struct st
     if ((step->checksum != NULL && inputs_fetch(inputs, error) < 0) ||
         do_step(build, stage, step, inputs, key, error) < 0)
         return -1;
-    (void)snprintf(took, sizeof(took), "%.1f s", (double)(monotonic_ms() - before_ms) / 1000);
+    TEXT_FORMAT(took, "%.1f s", (double)(monotonic_ms() - before_ms) / 1000);
     print_step_result(build, took);
     return 0;
 }

@@ -62,13 +62,13 @@ static json_t *triggers_of(const struct build *build, const struct stage *stage)
 {
     json_t *triggers = json_array();
     if (stage->base != NULL)
-        (void)json_array_extend(
+        json_array_extend(
             triggers, json_object_get(json_object_get(stage->base->config, "config"), "OnBuild"));
     const struct dockerfile_stage *parent =
         stage->parent >= 0 ? &build->dockerfile.stages[stage->parent] : NULL;
     for (size_t i = 0; parent != NULL && i < parent->instructions_count; i++)
         if (parent->instructions[i].verb == DOCKERFILE_ONBUILD)
-            (void)json_array_append_new(triggers, json_string(parent->instructions[i].words[0]));
+            json_array_append_new(triggers, json_string(parent->instructions[i].words[0]));
     return triggers;
 }
 

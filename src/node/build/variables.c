@@ -67,7 +67,7 @@ int scope_expand_heredoc(const struct scope *scope, const char *text, const char
 
 int scope_set(const struct scope *scope, const char *name, const char *value, struct error *error)
 {
-    (void)json_object_set_new(scope->variables, name, json_string(value));
+    json_object_set_new(scope->variables, name, json_string(value));
     return json_object_size(scope->variables) <= VARIABLES_MAX
                ? 0
                : error_set(error, ERROR_LIMIT, "a stage is limited to %d variables", VARIABLES_MAX);
@@ -113,8 +113,8 @@ json_t *scope_predefined(const struct build *build, const char *target)
         {"TARGETOSVERSION", ""}};
     json_t *variables = json_pack("{s:s}", "TARGETSTAGE", target[0] != '\0' ? target : "default");
     for (size_t i = 0; i < sizeof(predefined) / sizeof(predefined[0]); i++)
-        (void)json_object_set_new(variables, predefined[i][0], json_string(predefined[i][1]));
-    (void)json_object_update_existing(variables, build->options->arguments);
+        json_object_set_new(variables, predefined[i][0], json_string(predefined[i][1]));
+    json_object_update_existing(variables, build->options->arguments);
     return variables;
 }
 
@@ -138,10 +138,10 @@ static void add_proxy(const struct build *build, const char *const names[static 
     const char *preset = getenv(names[0]) != NULL ? getenv(names[0]) : getenv(names[1]);
     for (size_t i = 0; i < 2; i++) {
         if (json_string_length(argument) > 0)
-            (void)json_object_set(env, names[i], argument);
+            json_object_set(env, names[i], argument);
         else if (argument == NULL && preset != NULL && strchr(preset, '@') == NULL &&
                  json_object_get(env, names[i]) == NULL)
-            (void)json_object_set_new(env, names[i], json_string(preset));
+            json_object_set_new(env, names[i], json_string(preset));
     }
 }
 
@@ -154,7 +154,7 @@ json_t *step_environment(const struct build *build, const struct step *step)
         const struct step_mount *mount = &step->mounts[i];
         buf_auto_t value = BUF_INIT;
         if (mount->variable != NULL && secret_find(build, mount->id, &value))
-            (void)json_object_set_new(env, mount->variable, json_string_nocheck(buf_text(&value)));
+            json_object_set_new(env, mount->variable, json_string_nocheck(buf_text(&value)));
     }
     return env;
 }

@@ -33,7 +33,7 @@ static void run_within(struct csi *csi, uint64_t delay_ms)
 {
     if (!csi->is_closing &&
         (!uv_is_active((uv_handle_t *)&csi->timer) || uv_timer_get_due_in(&csi->timer) > delay_ms))
-        (void)uv_timer_start(&csi->timer, on_csi_timer, delay_ms, 0);
+        uv_timer_start(&csi->timer, on_csi_timer, delay_ms, 0);
 }
 
 void csi_note_change(struct csi *csi)
@@ -78,7 +78,6 @@ struct csi *csi_open(const struct csi_options *options)
 static void on_registry_changed(uv_fs_event_t *watch, const char *name, int events, int status)
 {
     struct csi *csi = watch->data;
-    (void)name, (void)events, (void)status;
     csi->needs_scan = true;
     run_within(csi, 1);
 }
@@ -122,11 +121,11 @@ void csi_close(struct csi *csi)
     if (csi == NULL)
         return;
     csi->is_closing = true;
-    (void)uv_timer_stop(&csi->timer);
+    uv_timer_stop(&csi->timer);
     (void)uv_fs_event_stop(&csi->watch);
     csi_drivers_free(csi);
     while (csi->writes_count > 0)
-        (void)uv_run(csi->options.loop, UV_RUN_ONCE);
+        uv_run(csi->options.loop, UV_RUN_ONCE);
     csi_volumes_free(csi);
     pool_children_close(csi->options.loop, csi_set_group);
     uv_close((uv_handle_t *)&csi->timer, on_timer_closed);
@@ -134,7 +133,6 @@ void csi_close(struct csi *csi)
 
 static void detach_point(void *context, const char *path, json_t *record)
 {
-    (void)context, (void)record;
     (void)umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW);
 }
 

@@ -81,8 +81,8 @@ static void on_registration_step(void *user, const struct error *failure)
     if (failure == NULL && accept_response(plugin, &error) == 0) {
         plugin->step++;
     } else {
-        (void)error_prefix(&error, "cannot register %s: %s", plugin->socket,
-                           strrchr(registration_steps[plugin->step].method, '/') + 1);
+        error_prefix(&error, "cannot register %s: %s", plugin->socket,
+                     strrchr(registration_steps[plugin->step].method, '/') + 1);
         csi_retry_note(plugin->csi, &plugin->retry, &error);
         if (failure != NULL && plugin->step == CSI_PLUGIN_GET_INFO)
             return; /* The registrar is not listening yet, or it was killed. */
@@ -163,7 +163,7 @@ static void scan_registry(struct csi *csi)
             S_ISSOCK(status.st_mode))
             note_socket(csi, buf_text(&path), status.st_mtim);
     }
-    (void)closedir(listing);
+    closedir(listing);
     LIST_FOREACH_SAFE(plugin, &csi->plugins, in_csi, next)
     if (plugin->is_listed)
         plugin->is_listed = false;
@@ -195,8 +195,8 @@ const json_t *csi_driver_find(const struct csi *csi, const char *name, struct er
     LIST_FOREACH (plugin, &csi->plugins, in_csi)
         if (plugin->is_registered && strcmp(field_text(plugin->driver, "name"), name) == 0)
             return plugin->driver;
-    (void)error_set(error, ERROR_NOT_FOUND,
-                    "CSI driver %s is not registered on this node; check the driver's pod", name);
+    error_set(error, ERROR_NOT_FOUND,
+              "CSI driver %s is not registered on this node; check the driver's pod", name);
     return NULL;
 }
 
@@ -206,6 +206,6 @@ json_t *csi_list_drivers(const struct csi *csi)
     const struct csi_plugin *plugin;
     LIST_FOREACH (plugin, &csi->plugins, in_csi)
         if (csi_driver_find(csi, field_text(plugin->driver, "name"), &ERROR_INIT) == plugin->driver)
-            (void)json_array_append(drivers, plugin->driver);
+            json_array_append(drivers, plugin->driver);
     return drivers;
 }

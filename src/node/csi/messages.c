@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"
@@ -81,9 +82,9 @@ int csi_read_plugin_info(struct bytes message, json_t *driver, struct error *err
         return error_set(error, ERROR_INVALID, "the driver's name is invalid");
     if (!supports_version_1(message))
         return error_set(error, ERROR_INVALID, "only version 1 of CSI is supported");
-    (void)json_object_set(driver, "name", name);
+    json_object_set(driver, "name", name);
     if (field_of(message, 3).bytes.size_bytes > 0)
-        (void)json_object_set_new(driver, "endpoint", string_field(message, 3));
+        json_object_set_new(driver, "endpoint", string_field(message, 3));
     return 0;
 }
 
@@ -97,7 +98,7 @@ int csi_read_node_info(struct bytes message, json_t *driver, struct error *error
                          NODE_ID_BYTES_MAX);
     for (struct bytes segment; take_repeated(&segments, 1, &segment);) {
         json_auto_t *key = string_field(segment, 1);
-        (void)json_object_set_new(topology, json_text(key), string_field(segment, 2));
+        json_object_set_new(topology, json_text(key), string_field(segment, 2));
         if (json_object_size(topology) > TOPOLOGY_KEYS_MAX)
             return error_set(error, ERROR_INVALID, "the topology has more than %d keys",
                              TOPOLOGY_KEYS_MAX);
@@ -110,7 +111,6 @@ int csi_read_node_info(struct bytes message, json_t *driver, struct error *error
 int csi_read_capabilities(struct bytes message, json_t *driver, struct error *error)
 {
     json_int_t bits = 0;
-    (void)error;
     for (struct bytes capability; take_repeated(&message, 1, &capability);) {
         const uint64_t type = field_of(field_of(capability, 1).bytes, 1).value;
         bits |= type < 32 ? (json_int_t)1 << type : 0;
@@ -180,7 +180,7 @@ static void put_capability(uint32_t number, const struct csi_arguments *argument
     const int64_t group = field_number(arguments->request, "fsGroup", -1);
     char group_text[24] = "";
     if (group >= 0 && csi_driver_can(arguments->driver, CSI_CAN_SET_GROUP))
-        (void)snprintf(group_text, sizeof(group_text), "%lld", (long long)group);
+        TEXT_FORMAT(group_text, "%lld", (long long)group);
     put_string(1, field_text(arguments->request, "fsType"), &mount);
     JSON_ARRAY_FOREACH (option, field_at(arguments->request, "mountOptions"))
         put_string(2, json_text(option), &mount);

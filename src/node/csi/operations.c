@@ -107,9 +107,9 @@ static void finish_operation(struct csi_volume *volume, const struct error *fail
     if (failure != NULL) {
         struct error error = *failure;
         if (operation->name != NULL)
-            (void)error_prefix(&error, "%s failed for volume %s of CSI driver %s", operation->name,
-                               field_text(volume->staging.record, CSI_RECORD_NAME),
-                               field_text(volume->staging.record, CSI_RECORD_DRIVER));
+            error_prefix(&error, "%s failed for volume %s of CSI driver %s", operation->name,
+                         field_text(volume->staging.record, CSI_RECORD_NAME),
+                         field_text(volume->staging.record, CSI_RECORD_DRIVER));
         csi_retry_note(volume->csi, retry, &error);
     } else if (is_expansion || operation->success == CSI_POINT_ABSENT) {
         csi_retry_note(volume->csi, retry, NULL);
@@ -152,14 +152,13 @@ static void start_record(struct csi_volume *volume, const json_t *driver)
 {
     const struct csi_point *point = point_of(volume);
     struct record_task *task = MEM_NEW(struct record_task);
-    (void)driver;
     *task = (struct record_task){.volume = volume, .path = point->path};
     if (volume->operation->success != CSI_POINT_ABSENT)
         task->text = json_dumps(point->record, JSON_COMPACT);
     volume->csi->writes_count++;
     if (pool_spawn(volume->csi->options.loop, run_record_task, on_record_task_done, task))
         return;
-    (void)error_set(&task->error, ERROR_LIMIT, "cannot start a thread");
+    error_set(&task->error, ERROR_LIMIT, "cannot start a thread");
     on_record_task_done(task);
 }
 
@@ -167,7 +166,7 @@ static void start_record(struct csi_volume *volume, const json_t *driver)
 
 static void on_call_response(void *user, struct bytes message)
 {
-    (void)user, (void)message; /* It has nothing that matters. */
+    /* It has nothing that matters. */
 }
 
 /* A driver may write the files of an inline volume directly, and may stage in its own way. */
@@ -240,8 +239,8 @@ static void on_group_set(void *user, int errnum)
     struct csi_mount *mount = volume->mount;
     struct error error = ERROR_INIT;
     if (errnum != 0)
-        (void)error_set_errno(&error, errnum, "cannot change the group of all files in %s",
-                              mount->target.path);
+        error_set_errno(&error, errnum, "cannot change the group of all files in %s",
+                        mount->target.path);
     if (errnum != 0 && !csi_group_is_refused(errnum)) {
         finish_operation(volume, &error);
         return;

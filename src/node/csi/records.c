@@ -38,7 +38,7 @@ static void append_sha256(const char *text, struct buf *output)
 {
     uint8_t digest[crypto_hash_sha256_BYTES];
     char hex[2 * sizeof(digest) + 1];
-    (void)crypto_hash_sha256(digest, (const uint8_t *)text, strlen(text));
+    crypto_hash_sha256(digest, (const uint8_t *)text, strlen(text));
     hex_encode(digest, sizeof(digest), hex);
     buf_append_text(output, hex);
 }
@@ -187,8 +187,8 @@ static json_t *paths_below(const char *dir, const char *rest)
         return paths;
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
         if (entry->d_name[0] != '.')
-            (void)json_array_append_new(paths, json_sprintf("%s/%s%s", dir, entry->d_name, rest));
-    (void)closedir(listing);
+            json_array_append_new(paths, json_sprintf("%s/%s%s", dir, entry->d_name, rest));
+    closedir(listing);
     return paths;
 }
 

@@ -39,7 +39,7 @@ static struct csi_volume *ensure_volume(struct csi *csi, const json_t *record)
     volume->csi = csi;
     volume->staging =
         (struct csi_point){.path = mem_strdup(buf_text(&path)), .record = json_deep_copy(record)};
-    (void)json_object_del(volume->staging.record, CSI_RECORD_POD);
+    json_object_del(volume->staging.record, CSI_RECORD_POD);
     LIST_INSERT_HEAD(&csi->volumes, volume, in_csi);
     return volume;
 }
@@ -301,7 +301,7 @@ static void visit_point(const struct volume_visitor *visitor, const struct csi_v
     if (!is_needed && point->state != CSI_POINT_ABSENT &&
         csi_driver_find(volume->csi, field_text(point->record, CSI_RECORD_DRIVER), &missing) ==
             NULL) {
-        (void)error_prefix(&missing, "cannot unmount volume %s", state.name);
+        error_prefix(&missing, "cannot unmount volume %s", state.name);
         state.problem = missing.message;
     }
     visitor->visit(visitor->context, &state);

@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
@@ -193,11 +194,11 @@ void device_find_cdi(struct device_table *table, const char *root)
     char path[DEVICE_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
         MEM_AUTO struct dirent **entries = NULL;
-        (void)snprintf(path, sizeof(path), "%s%s", root, dirs[i]);
+        TEXT_FORMAT(path, "%s%s", root, dirs[i]);
         int count = scandir(path, &entries, is_spec, alphasort);
         for (int j = 0; j < count; j++) {
             struct error error = ERROR_INIT;
-            (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
+            TEXT_FORMAT(path, "%s%s/%s", root, dirs[i], entries[j]->d_name);
             if (j < FILES_MAX && load_cdi_file(table, root, path, &error) < 0)
                 buf_printf(&table->problems, "%s: %s\n", path, error.message);
             if (j == FILES_MAX)

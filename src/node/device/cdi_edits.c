@@ -12,6 +12,7 @@
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "internal.h"
 #include "model/encoding/json_field.h"
 
@@ -51,8 +52,7 @@ static int read_node(const struct cdi_reader *reader, const json_t *json)
     if (type[0] == '\0' || node.major == 0) {
         char path[DEVICE_PATH_BYTES_MAX];
         struct stat status;
-        (void)snprintf(path, sizeof(path), "%s%s", reader->root,
-                       host[0] != '\0' ? host : node.path);
+        TEXT_FORMAT(path, "%s%s", reader->root, host[0] != '\0' ? host : node.path);
         if (stat(path, &status) < 0 || !(S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)))
             return error_set(reader->error, ERROR_INVALID,
                              "%s does not exist or is not a device file", path);
@@ -73,7 +73,7 @@ static int read_mount(const struct cdi_reader *reader, const json_t *json)
     if (!podrules_is_path(source) || !podrules_is_mount_path(file.target))
         return error_set(reader->error, ERROR_INVALID,
                          "cannot mount \"%s\" on \"%s\": invalid path", source, file.target);
-    (void)snprintf(path, sizeof(path), "%s%s", reader->root, source);
+    TEXT_FORMAT(path, "%s%s", reader->root, source);
     if (realpath(path, found) == NULL)
         return error_set(reader->error, ERROR_INVALID, "%s does not exist", path);
     JSON_ARRAY_FOREACH (option, field_at(json, "options"))
@@ -109,7 +109,7 @@ static int read_hook(const struct cdi_reader *reader, const json_t *json)
     if (hook.stage == RUNTIME_HOOK_STAGES_COUNT || !podrules_is_path(hook.path))
         return error_set(reader->error, ERROR_INVALID, "invalid hook \"%s\" with path \"%s\"", name,
                          hook.path);
-    (void)snprintf(path, sizeof(path), "%s%s", reader->root, hook.path);
+    TEXT_FORMAT(path, "%s%s", reader->root, hook.path);
     if (hook.stage != RUNTIME_HOOK_START_CONTAINER && access(path, X_OK) < 0)
         return error_set_errno(reader->error, errno, "cannot run the hook %s", path);
     if (json_array_size(field_at(json, "args")) > RUNTIME_HOOK_STRINGS_MAX ||

@@ -11,6 +11,7 @@
 
 #include "base/architecture.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "internal.h"
 
 /* A directory of the host whose files are added to `edits`. */
@@ -38,9 +39,9 @@ const char *nvidia_find_libraries(const char *root, const char *version, bool *r
     char path[DEVICE_PATH_BYTES_MAX];
     *ret_matches = false;
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]) && !*ret_matches; i++) {
-        (void)snprintf(path, sizeof(path), "%s%s/libcuda.so.%s", root, dirs[i], version);
+        TEXT_FORMAT(path, "%s%s/libcuda.so.%s", root, dirs[i], version);
         *ret_matches = access(path, R_OK) == 0;
-        (void)snprintf(path, sizeof(path), "%s%s/libcuda.so.1", root, dirs[i]);
+        TEXT_FORMAT(path, "%s%s/libcuda.so.1", root, dirs[i]);
         if (*ret_matches || (found == NULL && access(path, R_OK) == 0))
             found = dirs[i];
     }
@@ -51,7 +52,7 @@ const char *nvidia_find_libraries(const char *root, const char *version, bool *r
 static void add_host_file(const struct driver_dir *dir, const char *name, struct runtime_file file)
 {
     char path[DEVICE_PATH_BYTES_MAX], source[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s%s/%s", dir->root, dir->path, name);
+    TEXT_FORMAT(path, "%s%s/%s", dir->root, dir->path, name);
     file.source = realpath(path, source);
     if (file.source != NULL)
         device_edits_file(&dir->table->arena, dir->edits, file);
@@ -62,21 +63,21 @@ static void add_matches(const struct driver_dir *dir, const char *pattern,
                         void (*add)(const struct driver_dir *dir, const char *name))
 {
     char path[DEVICE_PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s%s", dir->root, dir->path);
+    TEXT_FORMAT(path, "%s%s", dir->root, dir->path);
     DIR *listing = opendir(path);
     if (listing == NULL)
         return;
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
         if (fnmatch(pattern, entry->d_name, 0) == 0)
             add(dir, entry->d_name);
-    (void)closedir(listing);
+    closedir(listing);
 }
 
 /* Adds a file at the path that it has on the host. */
 static void add_in_place(const struct driver_dir *dir, const char *name)
 {
     char target[DEVICE_PATH_BYTES_MAX];
-    (void)snprintf(target, sizeof(target), "%s/%s", dir->path, name);
+    TEXT_FORMAT(target, "%s/%s", dir->path, name);
     add_host_file(dir, name, (struct runtime_file){.target = target});
 }
 
@@ -85,8 +86,8 @@ static void add_in_place(const struct driver_dir *dir, const char *name)
 static void add_library(const struct driver_dir *dir, const char *name)
 {
     char path[DEVICE_PATH_BYTES_MAX], source[PATH_MAX], pattern[64];
-    (void)snprintf(path, sizeof(path), "%s%s/%s", dir->root, dir->path, name);
-    (void)snprintf(pattern, sizeof(pattern), "*.so.%s", dir->table->driver_version);
+    TEXT_FORMAT(path, "%s%s/%s", dir->root, dir->path, name);
+    TEXT_FORMAT(pattern, "*.so.%s", dir->table->driver_version);
     if (string_has_prefix(name, "libnvidia-nvvm70.") || /* It has a version of its own. */
         (realpath(path, source) != NULL && fnmatch(pattern, source, 0) == 0))
         add_host_file(dir, name, (struct runtime_file){.target = name, .is_library = true});
@@ -99,7 +100,7 @@ static void add_libraries(const struct driver_dir *dir)
     add_matches(dir, "libcuda*.so*", add_library);
     add_matches(dir, "libnv*.so*", add_library);
     /* Triton links with libcuda.so, which some hosts have only with the development files. */
-    (void)snprintf(cuda, sizeof(cuda), "libcuda.so.%s", dir->table->driver_version);
+    TEXT_FORMAT(cuda, "libcuda.so.%s", dir->table->driver_version);
     for (size_t i = 0; i < sizeof(cuda_names) / sizeof(cuda_names[0]); i++)
         add_host_file(dir, cuda,
                       (struct runtime_file){.target = cuda_names[i], .is_library = true});
@@ -111,7 +112,7 @@ static void add_firmware(struct driver_dir dir)
     static const char *const bases[] = {"/lib/firmware", "/lib/firmware/updates"};
     const char *version = dir.table->driver_version;
     struct utsname system;
-    (void)uname(&system);
+    uname(&system);
     for (size_t i = 0; i < sizeof(bases) / sizeof(bases[0]); i++) {
         dir.path = device_format(dir.table, "%s/nvidia/%s", bases[i], version);
         add_matches(&dir, "gsp*.bin", add_in_place);

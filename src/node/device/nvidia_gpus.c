@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "internal.h"
 #include "os/file.h"
 #include "os/program.h"
@@ -31,7 +32,7 @@ static void read_host_file(const char *root, const char *dir, const char *name, 
                            char text[static TEXT_BYTES_MAX])
 {
     char path[DEVICE_PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s%s/%s%s", root, dir, name, rest);
+    TEXT_FORMAT(path, "%s%s/%s%s", root, dir, name, rest);
     (void)file_read_string(AT_FDCWD, path, text, TEXT_BYTES_MAX);
 }
 
@@ -57,13 +58,13 @@ static void read_version(struct device_table *table, const char *root)
          word != NULL && table->driver_version[0] == '\0'; word = strtok_r(NULL, " \t", &rest))
         if (is_digit(word[0]) && strchr(word, '.') != NULL &&
             word[strspn(word, "0123456789.")] == '\0')
-            (void)snprintf(table->driver_version, sizeof(table->driver_version), "%s", word);
+            TEXT_COPY(table->driver_version, word);
 }
 
 /* Adds a GPU, unless the table has one at that address. */
 static void add_gpu(struct device_table *table, const char *bus, struct device_gpu gpu)
 {
-    (void)snprintf(gpu.bus, sizeof(gpu.bus), "%.31s", bus);
+    TEXT_FORMAT(gpu.bus, "%.31s", bus);
     gpu.utilization_percent = gpu.memory_used_bytes = gpu.memory_total_bytes = -1;
     for (size_t i = 0; i < table->gpus_count; i++)
         if (strcmp(table->gpus[i].bus, gpu.bus) == 0)
@@ -106,7 +107,7 @@ static void add_unclaimed(struct device_table *table, const char *root, const ch
     if (!string_has_prefix(vendor, "0x10de"))
         return;
     read_host_file(root, PCI_DEVICES_PATH, bus, "/class", class);
-    (void)snprintf(driver, sizeof(driver), "%s" PCI_DEVICES_PATH "/%s/driver", root, bus);
+    TEXT_FORMAT(driver, "%s" PCI_DEVICES_PATH "/%s/driver", root, bus);
     if (string_has_prefix(class, "0x03") && access(driver, F_OK) < 0)
         add_gpu(table, bus,
                 (struct device_gpu){.problem = "it has no driver; run `modprobe nvidia`, and "
@@ -117,14 +118,14 @@ static void add_each(struct device_table *table, const char *root, const char *d
                      void (*add)(struct device_table *table, const char *root, const char *bus))
 {
     char path[DEVICE_PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s%s", root, dir);
+    TEXT_FORMAT(path, "%s%s", root, dir);
     DIR *listing = opendir(path);
     if (listing == NULL)
         return;
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
         if (entry->d_name[0] != '.')
             add(table, root, entry->d_name);
-    (void)closedir(listing);
+    closedir(listing);
 }
 
 static int compare_gpus(const void *a, const void *b)

@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "internal.h"
 #include "os/file.h"
 #include "plugin_messages.h"
@@ -60,7 +61,7 @@ static struct plugin *plugin_for(struct device_plugins *plugins, const char *res
                             .path = BUF_INIT,
                             .lost_ms = uv_now(plugins->loop),
                             .kind = {.name = unused->resource, .source = DEVICE_SOURCE_PLUGIN}};
-        (void)snprintf(unused->resource, sizeof(unused->resource), "%s", resource);
+        TEXT_COPY(unused->resource, resource);
     }
     return unused;
 }
@@ -178,14 +179,13 @@ static int on_register(void *user, const char *method, struct bytes request, str
     struct plugin_registration registration;
     struct plugin *plugin = NULL;
     struct arena arena;
-    (void)response; /* It is empty. */
+    /* It is empty. */
     if (strcmp(method, "/v1beta1.Registration/Register") != 0)
         return error_set(error, ERROR_UNSUPPORTED, "unknown method");
     arena_init(&arena, SIZE_MAX);
     if (plugin_read_registration(request, &arena, &registration, error) == 0 &&
         (plugin = plugin_for(plugins, registration.resource)) == NULL)
-        (void)error_set(error, ERROR_LIMIT, "a node can have at most %d resources",
-                        DEVICE_KINDS_MAX);
+        error_set(error, ERROR_LIMIT, "a node can have at most %d resources", DEVICE_KINDS_MAX);
     if (plugin != NULL) {
         save_resources(plugins);
         grpc_cancel(plugin->call);
@@ -288,7 +288,7 @@ static int remove_sockets(const char *dir, struct error *error)
             S_ISSOCK(status.st_mode))
             (void)unlinkat(dirfd(listing), entry->d_name, 0);
     }
-    (void)closedir(listing);
+    closedir(listing);
     return 0;
 }
 
@@ -329,7 +329,7 @@ int device_plugins_open(uv_loop_t *loop, const char *dir,
     load_resources(plugins);
     ASSERT(uv_timer_init(loop, &plugins->timer) == 0);
     plugins->timer.data = plugins;
-    (void)uv_timer_start(&plugins->timer, on_lost_check, LOST_CHECK_MS, LOST_CHECK_MS);
+    uv_timer_start(&plugins->timer, on_lost_check, LOST_CHECK_MS, LOST_CHECK_MS);
     *ret_plugins = plugins;
     return 0;
 }

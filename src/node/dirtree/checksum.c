@@ -46,7 +46,6 @@ static void sum_enter(void *context, const char *name)
 
 static void sum_leave(void *context, int dir_fd)
 {
-    (void)dir_fd;
     ((struct summing *)context)->depth--;
 }
 

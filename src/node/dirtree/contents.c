@@ -206,7 +206,7 @@ static int read_file(const struct reading *reading, int fd, const struct stat *s
 {
     (void)fcntl(fd, F_SETFL, O_NOATIME);
     if (reading->from_disk)
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+        posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     if (reading->is_live && reading_stamp(reading, status) != 0 && settle_contents(fd) < 0)
         return -1;
     return compares_extents(reading, status) ? read_changes(reading, fd, status, hash)

@@ -230,6 +230,6 @@ void dirtree_index_close(struct dirtree_index *index)
         return;
     scratch_table_fini(&index->inodes);
     scratch_free(index->nodes, index->nodes_count * sizeof(index->nodes[0]));
-    (void)munmap(index->data, index->size_bytes);
+    munmap(index->data, index->size_bytes);
     mem_free(index);
 }

@@ -53,7 +53,7 @@ static int change_directory(struct journal *journal, const char *name)
     int fd = openat(journal->dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return record_fail(journal->in.error, errno, "open", name);
-    (void)close(journal->dir_fd);
+    close(journal->dir_fd);
     journal->dir_fd = fd;
     return 0;
 }
@@ -132,8 +132,8 @@ static int open_staged(struct journal *journal)
             : openat(journal->stage_fd, staged_name(journal->in.record.numbers[0], staged),
                      O_RDWR | O_NOATIME | O_NOFOLLOW | O_CLOEXEC);
     if (journal->target_fd >= 0 && journal->pass == PASS_CHECK) {
-        (void)posix_fadvise(journal->target_fd, 0, 0, POSIX_FADV_DONTNEED);
-        (void)posix_fadvise(journal->target_fd, 0, 0, POSIX_FADV_RANDOM);
+        posix_fadvise(journal->target_fd, 0, 0, POSIX_FADV_DONTNEED);
+        posix_fadvise(journal->target_fd, 0, 0, POSIX_FADV_RANDOM);
     }
     return check(journal, journal->target_fd >= 0, "open a file");
 }
@@ -319,7 +319,7 @@ static int run_pass(enum pass pass, const struct dirtree_spool_options *options,
     int result = check(journal, journal->fd >= 0 && journal->stage_fd >= 0 && journal->dir_fd >= 0,
                        "open the received changes");
     if (result == 0 && pass == PASS_PREPARE)
-        (void)posix_fadvise(journal->fd, 0, 0, POSIX_FADV_DONTNEED);
+        posix_fadvise(journal->fd, 0, 0, POSIX_FADV_DONTNEED);
     while (result == 0 && journal->state != DONE)
         result = record_get(&journal->in) < 0 ? -1 : run_step(journal);
     *ret_needed_bytes = journal->needed_bytes + INODE_BYTES;

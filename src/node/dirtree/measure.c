@@ -9,7 +9,6 @@ static bool add(void *context, int dir_fd, const char *name, const struct stat *
 {
     struct dirtree_size *size = context;
     uint64_t links_count = S_ISDIR(status->st_mode) || status->st_nlink == 0 ? 1 : status->st_nlink;
-    (void)dir_fd, (void)name;
     size->bytes += (uint64_t)status->st_blocks * 512 / links_count;
     uint64_t length_bytes = S_ISREG(status->st_mode) ? (uint64_t)status->st_size / links_count : 0;
     if (__builtin_add_overflow(size->apparent_bytes, length_bytes, &size->apparent_bytes))

@@ -43,7 +43,7 @@ static void forget_entries_before(struct dirtree_mirror *mirror, uint64_t pass_n
     RB_FOREACH_SAFE (entry, mirror_entries, &mirror->entries, next) {
         if (entry->pass_number >= pass_number)
             continue;
-        (void)RB_REMOVE(mirror_entries, &mirror->entries, entry);
+        RB_REMOVE(mirror_entries, &mirror->entries, entry);
         mirror->entries_count--;
         mem_free(entry);
     }
@@ -72,7 +72,7 @@ struct dirtree_mirror *dirtree_mirror_new(int dir_fd, struct error *error)
     mirror->spare_fd = mirror->links_fd < 0 ? -1 : create_directory(dir_fd, "spare");
     if (mirror->spare_fd >= 0)
         return mirror;
-    (void)error_set_errno(error, errno, "cannot create a directory for the copy");
+    error_set_errno(error, errno, "cannot create a directory for the copy");
     dirtree_mirror_free(mirror);
     return NULL;
 }
@@ -101,7 +101,6 @@ bool dirtree_mirror_has_reflinks(const struct dirtree_mirror *mirror)
 /* Removes the extra link to a file that no longer has several names in the copy. */
 static bool drop_link(void *context, int dir_fd, const char *name, const struct stat *status)
 {
-    (void)context;
     return status->st_nlink > 2 || unlinkat(dir_fd, name, 0) == 0;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "base/text.h"
 #include "mirror_internal.h"
 #include "open.h"
 #include "os/clock.h"
@@ -40,17 +41,17 @@ static bool fail(struct refresh *refresh, const char *name)
     if (has_changed && !refresh->pass->is_final)
         return true;
     if (errnum == ETIMEDOUT)
-        (void)error_set(error, ERROR_TIMEOUT, "copying the changes took too long");
+        error_set(error, ERROR_TIMEOUT, "copying the changes took too long");
     else if (errnum == ECANCELED)
-        (void)error_set(error, ERROR_UNAVAILABLE, "canceled");
+        error_set(error, ERROR_UNAVAILABLE, "canceled");
     else if (errnum == ENOSPC)
-        (void)error_set(error, ERROR_NO_SPACE, "the copy " SPACE_TOO_LITTLE);
+        error_set(error, ERROR_NO_SPACE, "the copy " SPACE_TOO_LITTLE);
     else if (errnum == EMLINK)
-        (void)error_set(error, ERROR_LIMIT,
-                        "there are more than %zu files, or a file has too many hard links",
-                        DIRTREE_MIRROR_FILES_MAX);
+        error_set(error, ERROR_LIMIT,
+                  "there are more than %zu files, or a file has too many hard links",
+                  DIRTREE_MIRROR_FILES_MAX);
     else
-        (void)record_fail(error, errnum, "copy", name);
+        record_fail(error, errnum, "copy", name);
     if (error->code == ERROR_NOT_FOUND)
         error->code = ERROR_IO;
     return false;
@@ -86,8 +87,7 @@ static bool mirrors(const struct mirror_entry *entry, const struct stat *source)
 
 static const char *format_id(dev_t device, ino_t inode, char text[static ID_BYTES])
 {
-    (void)snprintf(text, ID_BYTES, "%llx-%llx", (unsigned long long)device,
-                   (unsigned long long)inode);
+    snprintf(text, ID_BYTES, "%llx-%llx", (unsigned long long)device, (unsigned long long)inode);
     return text;
 }
 
@@ -121,7 +121,7 @@ static int set_aside(struct dirtree_mirror *mirror, int dir_fd, const char *name
     if (entry == NULL ||
         fstatat(mirror->spare_fd, format_id(entry->source_device, entry->source_inode, id), &copy,
                 AT_SYMLINK_NOFOLLOW) == 0)
-        (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)++mirror->discard_count);
+        TEXT_FORMAT(id, "%llu", (unsigned long long)++mirror->discard_count);
     return renameat(dir_fd, name, mirror->spare_fd, id);
 }
 
@@ -197,7 +197,7 @@ static int open_source(int dir_fd, const char *name, const struct stat *visited)
         (void)fcntl(fd, F_SETFL, O_NOATIME);
         return fd;
     }
-    (void)close(fd);
+    close(fd);
     errno = ESTALE;
     return -1;
 }
@@ -235,7 +235,7 @@ static int prune(struct refresh *refresh, int from_fd, const char *name)
             result = set_aside(refresh->mirror, fd, child->d_name);
     }
     int errnum = errno;
-    (void)closedir(dir);
+    closedir(dir);
     errno = errnum;
     return errnum == 0 ? 0 : -1;
 }
@@ -292,10 +292,10 @@ static void move_to(struct refresh *refresh, const char *name)
         return;
     int fd = openat(refresh->to_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) { /* Always ends the pass, which could otherwise leave the copy through "..". */
-        (void)record_fail(&refresh->error, errno, "open the copy of", name);
+        record_fail(&refresh->error, errno, "open the copy of", name);
         return;
     }
-    (void)close(refresh->to_fd);
+    close(refresh->to_fd);
     refresh->to_fd = fd;
 }
 
@@ -351,8 +351,7 @@ static void walk(struct refresh *refresh)
     if (refresh->mirror->was_complete)
         finish_directory(refresh, from_fd);
     else if (refresh->pass->is_final && refresh->error.code == ERROR_NONE)
-        (void)error_set(&refresh->error, ERROR_IO,
-                        "a directory cannot be read or is nested too deeply");
+        error_set(&refresh->error, ERROR_IO, "a directory cannot be read or is nested too deeply");
 }
 
 int dirtree_mirror_update(struct dirtree_mirror *mirror, const struct dirtree_pass *pass,

@@ -12,6 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 #define RESOLVE_FLAGS                                                                              \
     (RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV)
 
@@ -36,12 +38,12 @@ static inline int open_file_or_directory(int dir_fd, const char *name, struct st
     int path_fd = (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof(how));
     if (path_fd < 0)
         return -1;
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", path_fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", path_fd);
     bool is_safe = fstat(path_fd, ret_status) == 0 &&
                    (S_ISREG(ret_status->st_mode) || S_ISDIR(ret_status->st_mode));
     int fd = is_safe ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
     int errnum = is_safe ? errno : ENOENT;
-    (void)close(path_fd);
+    close(path_fd);
     errno = errnum;
     return fd;
 }

@@ -83,7 +83,7 @@ static int change_directory(struct receiver *receiver, const char *name)
     int fd = openat(receiver->dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return fail(receiver, "open");
-    (void)close(receiver->dir_fd);
+    close(receiver->dir_fd);
     receiver->dir_fd = fd;
     end_entry(receiver);
     return 0;
@@ -119,7 +119,7 @@ static int take_entry(struct receiver *receiver)
 /* Formats the name under which a hard-linked file is kept in `links_fd`. */
 static const char *link_name(uint64_t inode, char ret_name[static 17])
 {
-    (void)snprintf(ret_name, 17, "%" PRIx64, inode);
+    snprintf(ret_name, 17, "%" PRIx64, inode);
     return ret_name;
 }
 

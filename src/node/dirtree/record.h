@@ -103,7 +103,7 @@ int record_malformed(struct error *error);
 static inline const char *record_path(int dir_fd, const char *name,
                                       char ret_path[static RECORD_PATH_BYTES])
 {
-    (void)snprintf(ret_path, RECORD_PATH_BYTES, "/proc/self/fd/%d/%s", dir_fd, name);
+    snprintf(ret_path, RECORD_PATH_BYTES, "/proc/self/fd/%d/%s", dir_fd, name);
     return ret_path;
 }
 

@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -68,7 +69,7 @@ static void clear_flags_of(int dir_fd, const char *name)
     if (fd < 0)
         return;
     clear_flags(fd);
-    (void)close(fd);
+    close(fd);
 }
 
 /* Removes one entry of any type. Fails with ENOTEMPTY for a non-empty directory. */
@@ -93,7 +94,7 @@ static int move_to_top(struct removal *removal, int dir_fd, const char *name)
 {
     for (int rejected_count = 0; rejected_count < 2;) {
         char number[NUMBER_BYTES];
-        (void)snprintf(number, sizeof(number), "%" PRIu64, removal->next_moved);
+        TEXT_FORMAT(number, "%" PRIu64, removal->next_moved);
         if (renameat(dir_fd, name, removal->top_fd, number) == 0) {
             removal->next_moved++;
             return 0;
@@ -133,7 +134,7 @@ static int each_entry(struct removal *removal, int fd, remove_entry_fn *remove_e
         else
             removal->errnum = errno;
     }
-    (void)closedir(dir);
+    closedir(dir);
     return result;
 }
 
@@ -162,7 +163,7 @@ static int remove_with_moved(struct removal *removal, int top_fd, const char *na
     int errnum = errno;
     while (removal->first_moved < removal->next_moved && !is_time_up(removal)) {
         char number[NUMBER_BYTES];
-        (void)snprintf(number, sizeof(number), "%" PRIu64, removal->first_moved++);
+        TEXT_FORMAT(number, "%" PRIu64, removal->first_moved++);
         if (remove_from_top(removal, top_fd, number) < 0)
             removal->errnum = errno;
     }

@@ -26,7 +26,7 @@ void *scratch_new(int scratch_fd, size_t size_bytes, struct error *error)
         errno != 0 ? MAP_FAILED : mmap(NULL, size_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (memory != MAP_FAILED)
         return memory;
-    (void)error_set_errno(error, errno, "cannot create a temporary file");
+    error_set_errno(error, errno, "cannot create a temporary file");
     return NULL;
 }
 
@@ -35,7 +35,7 @@ void scratch_free(void *memory, size_t size_bytes)
     if (size_bytes <= HEAP_BYTES_MAX)
         mem_free(memory);
     else if (memory != NULL)
-        (void)munmap(memory, size_bytes);
+        munmap(memory, size_bytes);
 }
 
 int scratch_table_init(struct scratch_table *table, int scratch_fd, size_t keys_max,

@@ -241,7 +241,7 @@ static void leave(void *context, int dir_fd)
     if (!check_entered(sender, dir_fd))
         return;
     if (fstat(dir_fd, &status) < 0)
-        (void)record_fail(sender->error, errno, "examine", ".");
+        record_fail(sender->error, errno, "examine", ".");
     else
         finish_directory(sender, dir_fd, &status, path);
 }
@@ -258,9 +258,9 @@ static void walk(struct sender *sender, int dir_fd)
     if (fd >= 0 && tree_walk(fd, UINT64_MAX, &visitor) && check_entered(sender, dir_fd))
         leave(sender, dir_fd);
     else if (sender->error->code == ERROR_NONE)
-        (void)error_set(sender->error, ERROR_IO,
-                        "cannot send the files: a directory cannot be read, is a mount point, or "
-                        "is nested too deeply");
+        error_set(sender->error, ERROR_IO,
+                  "cannot send the files: a directory cannot be read, is a mount point, or "
+                  "is nested too deeply");
 }
 
 static int run(struct reading reading, int dir_fd, int out_fd, const atomic_bool *cancelled,

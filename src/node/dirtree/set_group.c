@@ -35,7 +35,7 @@ static bool visit_entry(void *context, int dir_fd, const char *name, const struc
     }
     if (set_group(fd, group_change->group, &opened) < 0 && group_change->errnum == 0)
         group_change->errnum = errno;
-    (void)close(fd);
+    close(fd);
     return true;
 }
 

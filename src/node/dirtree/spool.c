@@ -34,7 +34,7 @@ static int receive_journal(const struct dirtree_spool_options *options, struct r
             space_check_add(&space, sizeof(in->record) + in->record.size_bytes, in->error) == 0 &&
             in->record.type != RECORD_CHECKSUM;
     int result = record_finish(&out);
-    (void)close(out.fd);
+    close(out.fd);
     return result;
 }
 
@@ -80,7 +80,7 @@ static int reserve(const struct dirtree_spool_options *options, uint64_t size_by
     if (fd < 0)
         return -1;
     int errnum = posix_fallocate(fd, 0, (off_t)size_bytes);
-    (void)close(fd);
+    close(fd);
     return errnum == 0
                ? 0
                : error_set_errno(error, errnum, "cannot reserve space for the received data");
@@ -98,6 +98,6 @@ int dirtree_delta_spool(const struct dirtree_spool_options *options, struct erro
                    verify_stage(options, fd, digest, error) == 0 &&
                    journal_prepare(options, &needed_bytes, error) == 0 &&
                    reserve(options, needed_bytes, error) == 0 && sync_disk(fd, error) == 0;
-    (void)close(fd);
+    close(fd);
     return spooled ? 0 : -1;
 }

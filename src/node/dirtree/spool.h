@@ -21,7 +21,7 @@
 
 static inline const char *staged_name(uint64_t number, char ret_name[static STAGED_NAME_BYTES])
 {
-    (void)snprintf(ret_name, STAGED_NAME_BYTES, "%" PRIx64, number);
+    snprintf(ret_name, STAGED_NAME_BYTES, "%" PRIx64, number);
     return ret_name;
 }
 

@@ -8,7 +8,6 @@ static bool reset(void *context, int dir_fd, const char *name, const struct stat
 {
     static const struct timespec epoch[2] = {{.tv_sec = 0}, {.tv_sec = 0}};
     int *errnum = context;
-    (void)status;
     if (utimensat(dir_fd, name, epoch, AT_SYMLINK_NOFOLLOW) == 0)
         return true;
     *errnum = errno;

@@ -136,7 +136,7 @@ static int update_extent(struct updater *updater, int from_fd, int to_fd, off_t 
     }
     for (unsigned i = 0; i < count; i++) {
         if (shares[i].has_thread)
-            (void)pthread_join(shares[i].thread, NULL);
+            pthread_join(shares[i].thread, NULL);
         else
             (void)update_share(&shares[i]);
         updater->cost.written_bytes += shares[i].written_bytes;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -38,11 +39,11 @@ static bool enter(struct walk *walk, int fd)
 {
     DIR *dir = fdopendir(fd);
     if (dir == NULL) {
-        (void)close(fd);
+        close(fd);
         return false;
     }
     if (walk->dir != NULL)
-        (void)closedir(walk->dir);
+        closedir(walk->dir);
     walk->dir = dir;
     return true;
 }
@@ -62,7 +63,7 @@ static void go_down(struct walk *walk, const char *entry_name)
     struct stat status;
     /* Copy the name, because closing the current directory frees `entry_name`. */
     char name[NAME_MAX + 1];
-    (void)snprintf(name, sizeof(name), "%s", entry_name);
+    TEXT_COPY(name, entry_name);
     if (walk->levels_count == LEVELS_MAX) {
         walk->is_incomplete = true;
         return;
@@ -98,7 +99,7 @@ static bool go_up(struct walk *walk)
     bool is_parent = fd >= 0 && fstat(fd, &status) == 0 && status.st_dev == level->device &&
                      status.st_ino == level->inode;
     if (fd >= 0 && !is_parent)
-        (void)close(fd);
+        close(fd);
     if (!is_parent || !enter(walk, fd)) {
         walk->is_incomplete = true;
         return false;
@@ -142,7 +143,7 @@ bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor)
             break;
         }
     }
-    (void)closedir(walk.dir);
+    closedir(walk.dir);
     mem_free(walk.levels);
     errno = walk.errnum;
     return !walk.is_incomplete;

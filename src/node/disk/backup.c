@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "disk_internal.h"
 
 int copy_to(MDB_env *env, const char *part, struct error *error)
@@ -28,8 +29,8 @@ static int copy_edited(struct disk *disk, const char *part, const struct disk_ed
 {
     char draft[PATH_BYTES_MAX], draft_lock[PATH_BYTES_MAX];
     MDB_env *env = NULL;
-    (void)snprintf(draft, sizeof(draft), "%.4000s.draft", part);
-    (void)snprintf(draft_lock, sizeof(draft_lock), "%.4000s.draft-lock", part);
+    TEXT_FORMAT(draft, "%.4000s.draft", part);
+    TEXT_FORMAT(draft_lock, "%.4000s.draft-lock", part);
     int result = copy_to(disk->env, draft, error);
     if (result == 0)
         result = state_edit(draft, edit, error);
@@ -51,7 +52,7 @@ int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edi
         return error_set(error, ERROR_INVALID, "the backup path is too long");
     if (access(path, F_OK) == 0)
         return error_set(error, ERROR_EXISTS, "%s already exists", path);
-    (void)snprintf(part, sizeof(part), "%s.part", path);
+    TEXT_FORMAT(part, "%s.part", path);
     int result =
         edit != NULL ? copy_edited(disk, part, edit, error) : copy_to(disk->env, part, error);
     if (result == 0 && (result = state_verify(part, error)) != 0 && error->code == ERROR_CORRUPT)
@@ -79,7 +80,7 @@ int disk_open_backup(const char *path, struct disk **ret_disk, struct error *err
         return error_prefix(error, "the backup");
     struct disk *disk = MEM_NEW(struct disk);
     disk->lock_fd = -1;
-    (void)snprintf(disk->path, sizeof(disk->path), "%s", path);
+    TEXT_COPY(disk->path, path);
     if (open_read_only(disk, error) != 0) {
         disk_close(disk);
         return -1;

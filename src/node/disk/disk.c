@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "disk/salvage.h"
 #include "disk_internal.h"
 #include "os/file.h"
@@ -109,8 +110,8 @@ static int create_state(const char *directory, const char *path, struct error *e
 {
     char draft[PATH_BYTES_MAX + 8];
     char draft_lock[PATH_BYTES_MAX + 16];
-    (void)snprintf(draft, sizeof(draft), "%s.new", path);
-    (void)snprintf(draft_lock, sizeof(draft_lock), "%s-lock", draft);
+    TEXT_FORMAT(draft, "%s.new", path);
+    TEXT_FORMAT(draft_lock, "%s-lock", draft);
     (void)unlink(draft);
     (void)unlink(draft_lock);
     MDB_env *env = NULL;
@@ -145,7 +146,7 @@ int prepare_directory(const char *directory, struct error *error)
 
 static int open_state(struct disk *disk, const char *directory, struct error *error)
 {
-    (void)snprintf(disk->path, sizeof(disk->path), "%s/%s", directory, STATE_FILE);
+    TEXT_FORMAT(disk->path, "%s/%s", directory, STATE_FILE);
     if (access(disk->path, F_OK) != 0) {
         if (errno != ENOENT)
             return error_set_errno(error, errno, "cannot access %s", disk->path);

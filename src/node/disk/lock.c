@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "disk_internal.h"
 
 /* How long to wait for an exiting owner, whose threads may block on a busy disk for seconds. */
@@ -26,7 +27,7 @@ static long read_owner(int fd)
 static bool has_exited(long pid)
 {
     char path[64], state = 'X';
-    (void)snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
+    TEXT_FORMAT(path, "/proc/%ld/stat", pid);
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return errno == ENOENT;
@@ -46,7 +47,7 @@ static int lock(int fd)
         long owner = errnum == EWOULDBLOCK ? read_owner(fd) : 0;
         if (owner == 0 || !has_exited(owner) || waited_ms >= EXIT_WAIT_MS_MAX)
             return errnum;
-        (void)nanosleep(&pause, NULL);
+        nanosleep(&pause, NULL);
     }
     return 0;
 }
@@ -68,7 +69,7 @@ static int held_by_another(int fd, const char *directory, struct error *error)
 int directory_lock(const char *directory, struct error *error)
 {
     char path[PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s/lock", directory);
+    TEXT_FORMAT(path, "%s/lock", directory);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open %s", path);
@@ -77,8 +78,8 @@ int directory_lock(const char *directory, struct error *error)
         if (errnum == EWOULDBLOCK)
             (void)held_by_another(fd, directory, error);
         else
-            (void)error_set_errno(error, errnum, "cannot lock %s", path);
-        (void)close(fd);
+            error_set_errno(error, errnum, "cannot lock %s", path);
+        close(fd);
         return -1;
     }
     /* Ignore write errors, so that the agent can start on a full disk. */

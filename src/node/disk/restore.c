@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "disk_internal.h"
 
 struct paths {
@@ -31,7 +32,7 @@ static int empty_tables(MDB_env *env, const MDB_dbi *tables, uint32_t emptied)
 int state_edit(const char *draft, const struct disk_edit *edit, struct error *error)
 {
     struct disk disk = {.lock_fd = -1, .file_bytes_max = DISK_FILE_BYTES_DEFAULT};
-    (void)snprintf(disk.path, sizeof(disk.path), "%s", draft);
+    TEXT_COPY(disk.path, draft);
     if (open_env(draft, disk.file_bytes_max, 0, &disk.env, error) != 0)
         return -1;
     int result = open_tables(disk.env, draft, false, disk.tables, error);
@@ -64,14 +65,12 @@ int state_replace(const char *directory, struct disk *from, const struct disk_re
                   const char *verb, struct error *error)
 {
     struct paths paths;
-    (void)snprintf(paths.state, sizeof(paths.state), "%s/%s", directory, STATE_FILE);
-    (void)snprintf(paths.draft, sizeof(paths.draft), "%s/%s.new", directory, STATE_FILE);
-    (void)snprintf(paths.draft_lock, sizeof(paths.draft_lock), "%s-lock", paths.draft);
-    (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-%s", directory, STATE_FILE,
-                   verb);
+    TEXT_FORMAT(paths.state, "%s/%s", directory, STATE_FILE);
+    TEXT_FORMAT(paths.draft, "%s/%s.new", directory, STATE_FILE);
+    TEXT_FORMAT(paths.draft_lock, "%s-lock", paths.draft);
+    TEXT_FORMAT(paths.before, "%s/%s.before-%s", directory, STATE_FILE, verb);
     for (unsigned number = 2; access(paths.before, F_OK) == 0; number++)
-        (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-%s.%u", directory,
-                       STATE_FILE, verb, number);
+        TEXT_FORMAT(paths.before, "%s/%s.before-%s.%u", directory, STATE_FILE, verb, number);
     bool existed = access(paths.state, F_OK) == 0;
     if (existed && !restore->force)
         return error_set(error, ERROR_EXISTS,

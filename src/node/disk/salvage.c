@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "disk_internal.h"
 #include "os/file.h"
 
@@ -13,7 +14,7 @@
 
 static struct bytes losses_key(int table, char key[static 32])
 {
-    (void)snprintf(key, 32, "lost/%s", disk_table_name((enum disk_table)table));
+    snprintf(key, 32, "lost/%s", disk_table_name((enum disk_table)table));
     return bytes_of_string(key);
 }
 
@@ -54,7 +55,7 @@ static int create_in_memory(struct disk *disk, struct error *error)
     fd_auto_t fd = memfd_create("state", MFD_CLOEXEC);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot read %s", disk->path);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", fd);
     disk->is_in_memory = true;
     if (open_env(path, disk->file_bytes_max, MDB_NOLOCK, &disk->env, error) != 0)
         return -1;
@@ -98,7 +99,7 @@ int disk_salvage(const char *path, const char *directory, struct disk **ret_disk
     struct disk *disk = MEM_NEW(struct disk);
     disk->lock_fd = lock_fd;
     disk->file_bytes_max = DISK_FILE_BYTES_DEFAULT;
-    (void)snprintf(disk->path, sizeof(disk->path), "%s", path);
+    TEXT_COPY(disk->path, path);
     int result = state_verify(path, error);
     if (result == 0)
         result = open_read_only(disk, error);

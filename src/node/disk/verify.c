@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "disk_internal.h"
 #include "os/file.h"
 #include "pages.h"
@@ -255,8 +256,8 @@ static void walk_tree(struct walk *walk, int table, const struct lmdb_tree *tree
         walk_page(walk, tree, tree->root, 1);
     if (table == CATALOG || walk->entries_count == tree->entries_count)
         return;
-    (void)snprintf(what, sizeof(what), "%zu records were found instead of %zu", walk->entries_count,
-                   tree->entries_count);
+    TEXT_FORMAT(what, "%zu records were found instead of %zu", walk->entries_count,
+                tree->entries_count);
     lose(walk, table, what, (struct bytes){NULL, 0});
 }
 
@@ -352,7 +353,7 @@ int disk_check_format(const char *directory, struct error *error)
 {
     char path[PATH_BYTES_MAX];
     struct error found = ERROR_INIT;
-    (void)snprintf(path, sizeof(path), "%s/%s", directory, STATE_FILE);
+    TEXT_FORMAT(path, "%s/%s", directory, STATE_FILE);
     /* Without the lock, a file that is being written can seem damaged. */
     if (state_verify(path, &found) == 0 || found.code != ERROR_UNSUPPORTED)
         return 0;

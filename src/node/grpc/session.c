@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 #define PREFIX_BYTES     5 /* Before each message: whether it is compressed, and its length. */
 #define STREAMS_MAX      8
@@ -40,7 +41,7 @@ struct grpc_session {
 static void end_session(struct grpc_session *session, const char *problem)
 {
     if (session->result.code == ERROR_NONE)
-        (void)error_set(&session->result, ERROR_UNAVAILABLE, "%s", problem);
+        error_set(&session->result, ERROR_UNAVAILABLE, "%s", problem);
     session->has_ended = true;
 }
 
@@ -109,8 +110,7 @@ static void respond(struct grpc_session *session, struct stream *stream)
     struct bytes request;
     if (read_message(stream, 0, &request) != 1 ||
         PREFIX_BYTES + request.size_bytes != stream->received.size_bytes) {
-        (void)error_set(&error, ERROR_INVALID,
-                        "expected one uncompressed message of at most 1 MiB");
+        error_set(&error, ERROR_INVALID, "expected one uncompressed message of at most 1 MiB");
     } else if (session->handler(session->user, stream->method, request, &response, &error) == 0) {
         put_message(stream, bytes_of_buf(&response));
         (void)nghttp2_submit_response(
@@ -155,13 +155,12 @@ static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, const uint
 {
     struct grpc_session *session = user;
     struct stream *stream = nghttp2_session_get_stream_user_data(h2, frame->hd.stream_id);
-    (void)name_bytes, (void)value_bytes, (void)flags;
     if (stream != NULL && strcmp((const char *)name, ":path") == 0)
-        (void)snprintf(stream->method, sizeof(stream->method), "%s", value);
+        TEXT_COPY(stream->method, value);
     else if (strcmp((const char *)name, "grpc-status") == 0)
-        (void)snprintf(session->status, sizeof(session->status), "%s", value);
+        TEXT_COPY(session->status, value);
     else if (strcmp((const char *)name, "grpc-message") == 0)
-        (void)snprintf(session->message, sizeof(session->message), "%s", value);
+        TEXT_COPY(session->message, value);
     return 0;
 }
 
@@ -169,7 +168,6 @@ static int on_data(nghttp2_session *h2, uint8_t flags, int32_t id, const uint8_t
                    size_t size_bytes, void *user)
 {
     struct stream *stream = nghttp2_session_get_stream_user_data(h2, id);
-    (void)flags, (void)user;
     if (stream == NULL)
         return 0;
     if (stream->received.size_bytes + size_bytes > RECEIVED_BYTES_MAX)
@@ -192,7 +190,6 @@ static int on_stream_close(nghttp2_session *h2, int32_t id, uint32_t code, void 
 {
     struct grpc_session *session = user;
     struct stream *stream = nghttp2_session_get_stream_user_data(h2, id);
-    (void)code;
     if (stream == NULL)
         return 0;
     if (session->handler != NULL) {
@@ -207,8 +204,8 @@ static int on_stream_close(nghttp2_session *h2, int32_t id, uint32_t code, void 
     if (session->status[0] == '\0')
         end_session(session, "the server ended the call without a gRPC status");
     else if (strcmp(session->status, "0") != 0)
-        (void)error_set(&session->result, ERROR_UNAVAILABLE, "gRPC status %s: %s", session->status,
-                        session->message);
+        error_set(&session->result, ERROR_UNAVAILABLE, "gRPC status %s: %s", session->status,
+                  session->message);
     return 0;
 }
 

@@ -90,11 +90,11 @@ static void on_ready(uv_poll_t *poll, int status, int events)
     struct error error = ERROR_INIT;
     uint8_t input[READ_BYTES];
     struct bytes message;
-    (void)status, (void)events; /* The calls below report any error. */
+    /* The calls below report any error. */
     const ssize_t read_bytes =
         output->size_bytes == 0 ? recv(connection->fd, input, sizeof(input), 0) : 0;
     if (output->size_bytes == 0 && (read_bytes == 0 || (read_bytes < 0 && errno != EAGAIN))) {
-        (void)error_set(&error, ERROR_UNAVAILABLE, "the connection was closed");
+        error_set(&error, ERROR_UNAVAILABLE, "the connection was closed");
         finish(connection, &error);
         return;
     }
@@ -128,10 +128,10 @@ static struct grpc_connection *new_connection(uv_loop_t *loop, int fd, struct gr
         (void)uv_poll_start(&connection->poll, UV_WRITABLE, on_ready);
     }
     connection->timer.data = connection->poll.data = connection;
-    (void)error_set(&connection->timer_error, ERROR_TIMEOUT, "no response within %u s",
-                    (unsigned)(timeout_ms / 1000));
+    error_set(&connection->timer_error, ERROR_TIMEOUT, "no response within %u s",
+              (unsigned)(timeout_ms / 1000));
     if (timeout_ms > 0 || fd < 0)
-        (void)uv_timer_start(&connection->timer, on_timer, fd >= 0 ? timeout_ms : 0, 0);
+        uv_timer_start(&connection->timer, on_timer, fd >= 0 ? timeout_ms : 0, 0);
     return connection;
 }
 
@@ -149,7 +149,7 @@ static int open_socket(const char *path, bool listens, struct error *error)
                                   listen(fd, CONNECTIONS_MAX) == 0
                             : connect(fd, any, sizeof(address)) == 0))
         return fd;
-    (void)error_set_errno(error, errno, "cannot %s %s", listens ? "listen on" : "connect to", path);
+    error_set_errno(error, errno, "cannot %s %s", listens ? "listen on" : "connect to", path);
     fd_close(fd);
     return -1;
 }
@@ -175,7 +175,6 @@ static void on_client(uv_poll_t *poll, int status, int events)
 {
     struct grpc_server *server = poll->data;
     const int fd = accept4(server->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    (void)status, (void)events;
     if (fd < 0 || server->connections_count == CONNECTIONS_MAX) {
         fd_close(fd);
         return;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "os/clock.h"
@@ -91,7 +92,7 @@ static int dial(struct conn *conn, const struct address *address, uint16_t port,
         result = error_set(error, ERROR_UNAVAILABLE, "%s", strerror(errnum));
     if (result == 0)
         return 0;
-    (void)close(conn->fd);
+    close(conn->fd);
     conn->fd = -1;
     return error->code == ERROR_TIMEOUT ? error_set(error, ERROR_TIMEOUT, "connection timed out")
                                         : -1;
@@ -141,7 +142,7 @@ static int connect_any(const struct http_request *request, struct conn *conn, st
             conn->scope = address_scope_of(&addresses[i]);
             return 0;
         }
-        (void)error_prefix(error, "%s", address_format(&addresses[i], text));
+        error_prefix(error, "%s", address_format(&addresses[i], text));
         if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
             return -1;
     }
@@ -162,8 +163,7 @@ static int open_tunnel(struct conn *conn, const struct http_url *url, const stru
     char target[HTTP_AUTHORITY_BYTES_MAX];
     buf_auto_t head = BUF_INIT;
     struct http1_response response = {.status = 0};
-    (void)snprintf(target, sizeof(target), strchr(url->host, ':') != NULL ? "[%s]:%u" : "%s:%u",
-                   url->host, url->port);
+    TEXT_FORMAT(target, strchr(url->host, ':') != NULL ? "[%s]:%u" : "%s:%u", url->host, url->port);
     http1_request_begin(&head, "CONNECT", target, "%s", target);
     buf_append_text(&head, proxy->authorization);
     http1_request_end(&head, HTTP1_BODY_NONE, 0);
@@ -172,7 +172,7 @@ static int open_tunnel(struct conn *conn, const struct http_url *url, const stru
         uint8_t byte = 0;
         ssize_t size = conn_read(conn, &byte, 1, error);
         if (size == 0)
-            (void)error_set(error, ERROR_UNAVAILABLE, "the connection was closed");
+            error_set(error, ERROR_UNAVAILABLE, "the connection was closed");
         result = size > 0 ? http1_response_feed(&response, (struct bytes){&byte, 1}, error) : -1;
     }
     if (result == 0 && response.status / 100 != 2)
@@ -228,11 +228,11 @@ static int tls_wait(struct conn *conn, int result, struct error *error)
     long verdict = SSL_get_verify_result(conn->ssl);
     const char *text = ERR_reason_error_string(ERR_peek_error());
     if (verdict != X509_V_OK)
-        (void)error_set(error, ERROR_DENIED, "the server's certificate is not trusted: %s",
-                        X509_verify_cert_error_string(verdict));
+        error_set(error, ERROR_DENIED, "the server's certificate is not trusted: %s",
+                  X509_verify_cert_error_string(verdict));
     else
-        (void)error_set(error, ERROR_UNAVAILABLE, "TLS: %s",
-                        text != NULL ? text : "the connection was closed");
+        error_set(error, ERROR_UNAVAILABLE, "TLS: %s",
+                  text != NULL ? text : "the connection was closed");
     ERR_clear_error();
     return -1;
 }

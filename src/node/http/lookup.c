@@ -27,7 +27,6 @@ static void take_family(struct answer *answer, const struct ares_addrinfo *resul
 static void on_answer(void *context, int status, int timeouts, struct ares_addrinfo *result)
 {
     struct answer *answer = context;
-    (void)timeouts;
     answer->done = true;
     answer->status = status;
     if (result == NULL)

@@ -13,7 +13,6 @@ int lookup(const char *host, const struct wait_limits *wait_limits,
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     size_t count = 0;
-    (void)wait_limits;
     const int status = getaddrinfo(host, NULL, &hints, &found);
     if (status != 0 && status != EAI_NONAME)
         return error_set(error, ERROR_UNAVAILABLE, "cannot resolve \"%s\": %s", host,

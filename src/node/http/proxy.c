@@ -9,6 +9,7 @@
 #include "base/base64.h"
 #include "base/cidr.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 #define SEPARATORS ", \t"
 
@@ -67,7 +68,7 @@ static bool is_exempt(const struct http_url *url, const char *list)
     while (*(list += strspn(list, SEPARATORS)) != '\0') {
         char entry[HTTP_AUTHORITY_BYTES_MAX];
         size_t size_bytes = strcspn(list, SEPARATORS);
-        (void)snprintf(entry, sizeof(entry), "%.*s", (int)size_bytes, list);
+        TEXT_FORMAT(entry, "%.*s", (int)size_bytes, list);
         if (size_bytes < sizeof(entry) && matches_entry(url, ip, entry))
             return true;
         list += size_bytes;

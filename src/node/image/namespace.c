@@ -9,8 +9,8 @@
 const char *image_namespace_name(const char *namespace_name, const char *manifest_digest,
                                  char name[static IMAGE_REFERENCE_BYTES_MAX])
 {
-    (void)snprintf(name, IMAGE_REFERENCE_BYTES_MAX, IMAGE_NAMESPACE_PREFIX "%s:%s", namespace_name,
-                   digest_hex(manifest_digest));
+    snprintf(name, IMAGE_REFERENCE_BYTES_MAX, IMAGE_NAMESPACE_PREFIX "%s:%s", namespace_name,
+             digest_hex(manifest_digest));
     return name;
 }
 
@@ -18,8 +18,7 @@ bool image_namespace_of(const char *name, char ret_namespace[static IMAGE_NAMESP
 {
     bool has_prefix = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX);
     const char *rest = has_prefix ? name + strlen(IMAGE_NAMESPACE_PREFIX) : "";
-    (void)snprintf(ret_namespace, IMAGE_NAMESPACE_BYTES_MAX, "%.*s", (int)strcspn(rest, "/:@"),
-                   rest);
+    snprintf(ret_namespace, IMAGE_NAMESPACE_BYTES_MAX, "%.*s", (int)strcspn(rest, "/:@"), rest);
     return has_prefix;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "string_list.h"
 
 #define DOMAIN_DEFAULT "docker.io"
@@ -153,7 +154,7 @@ static int name_normalize(const char *name, const char *whole, char *ret_name, s
         path = slash + 1;
     }
     if (strcmp(domain, "index.docker.io") == 0)
-        (void)snprintf(domain, sizeof(domain), "%s", DOMAIN_DEFAULT);
+        TEXT_COPY(domain, DOMAIN_DEFAULT);
     if (path_check(path, whole, error) < 0)
         return -1;
     bool official = strcmp(domain, DOMAIN_DEFAULT) == 0 && strchr(path, '/') == NULL;
@@ -196,8 +197,7 @@ int image_reference_parse(const char *text, struct image_reference *ret_referenc
         return error_set(error, ERROR_INVALID, "image reference \"%s\" is longer than %zu bytes",
                          text_quote(text, quoted), sizeof(rest) - 1);
     if (image_digest_is_valid(text) || is_hex64(text)) {
-        (void)snprintf(reference.digest, sizeof(reference.digest), "sha256:%s",
-                       text + (text_bytes - 64));
+        TEXT_FORMAT(reference.digest, "sha256:%s", text + (text_bytes - 64));
         *ret_reference = reference;
         return 0;
     }
@@ -234,9 +234,9 @@ const char *image_reference_format(const struct image_reference *reference,
                                    char text[static IMAGE_REFERENCE_BYTES_MAX])
 {
     ASSERT(reference->name[0] != '\0' || reference->digest[0] != '\0');
-    (void)snprintf(text, IMAGE_REFERENCE_BYTES_MAX, "%s%s%s%s%s", reference->name,
-                   reference->tag[0] != '\0' ? ":" : "", reference->tag,
-                   reference->name[0] != '\0' && reference->digest[0] != '\0' ? "@" : "",
-                   reference->digest);
+    snprintf(text, IMAGE_REFERENCE_BYTES_MAX, "%s%s%s%s%s", reference->name,
+             reference->tag[0] != '\0' ? ":" : "", reference->tag,
+             reference->name[0] != '\0' && reference->digest[0] != '\0' ? "@" : "",
+             reference->digest);
     return text;
 }

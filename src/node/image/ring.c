@@ -36,8 +36,8 @@ void ring_free(struct ring *ring)
 {
     if (ring == NULL)
         return;
-    (void)pthread_cond_destroy(&ring->changed);
-    (void)pthread_mutex_destroy(&ring->mutex);
+    pthread_cond_destroy(&ring->changed);
+    pthread_mutex_destroy(&ring->mutex);
     mem_free(ring->slots);
     mem_free(ring);
 }

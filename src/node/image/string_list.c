@@ -61,7 +61,7 @@ const char *text_quote(const char *text, char quoted[static QUOTED_BYTES_MAX])
     for (; *text != '\0'; text++) {
         unsigned char byte = (unsigned char)*text;
         if (used_bytes >= free_bytes) {
-            (void)snprintf(quoted + used_bytes, QUOTED_BYTES_MAX - used_bytes, "...");
+            snprintf(quoted + used_bytes, QUOTED_BYTES_MAX - used_bytes, "...");
             return quoted;
         }
         if (byte < 0x20 || byte == 0x7f || (byte >= 0x80 && byte < 0xa0) || byte == '"' ||
@@ -82,7 +82,7 @@ void warning_add(struct image_strings *warnings, const char *format, ...)
     char text[512];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     if (!image_strings_contain(warnings, text))
         image_strings_add(warnings, text);

@@ -49,7 +49,7 @@ int arp_open(struct error *error)
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof(buffer_bytes));
     if (arp_listen(fd, NULL, 0, error) == 0)
         return fd;
-    (void)close(fd);
+    close(fd);
     return -1;
 }
 

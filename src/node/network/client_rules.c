@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/text.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -110,7 +111,7 @@ void podnet_put_timeout(struct nft *nft, const struct frontend *frontend, bool a
         nft_element_delete(nft, timeouts_map.name, &element);
         return;
     }
-    (void)snprintf(chain, sizeof(chain), "timeout-%u", timeout_s);
+    TEXT_FORMAT(chain, "timeout-%u", timeout_s);
     put_chain(nft, chain, timeout_s);
     nft_element_add(nft, timeouts_map.name, &element);
 }
@@ -185,7 +186,7 @@ static void accept_cluster(const struct podnet *podnet, struct nft *nft, const c
 void podnet_check_source(const struct podnet *podnet, struct nft *nft, const char *chain)
 {
     char name[NFT_CHAIN_NAME_BYTES];
-    (void)snprintf(name, sizeof(name), "%s-sources", chain);
+    TEXT_FORMAT(name, "%s-sources", chain);
     nft_chain(nft, &(struct nft_chain){.name = name});
     if (podnet->virtual_bits != 0 && strcmp(chain, "virtual") == 0)
         accept_cluster(podnet, nft, name);

@@ -20,7 +20,7 @@
 
 static void label_of(const struct podnet *podnet, char label[static IFNAMSIZ])
 {
-    (void)snprintf(label, IFNAMSIZ, "%.13s" LABEL_SUFFIX, podnet->name);
+    snprintf(label, IFNAMSIZ, "%.13s" LABEL_SUFFIX, podnet->name);
 }
 
 bool podnet_is_floating_label(const char *name)

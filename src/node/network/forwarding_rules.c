@@ -130,7 +130,7 @@ static void put_forwarding_rules(struct nft *nft)
 
 static void name_forwarding_table(const struct podnet *podnet, char name[static TABLE_NAME_BYTES])
 {
-    (void)snprintf(name, TABLE_NAME_BYTES, "%s-forwarding", podnet->name);
+    snprintf(name, TABLE_NAME_BYTES, "%s-forwarding", podnet->name);
 }
 
 bool podnet_is_forwarding_table(const struct podnet *podnet, const char *table)

@@ -26,6 +26,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -51,7 +52,7 @@ struct table_writer {
 
 static void name_table(const struct podnet *podnet, char name[static TABLE_NAME_BYTES])
 {
-    (void)snprintf(name, TABLE_NAME_BYTES, "%s-policies", podnet->name);
+    snprintf(name, TABLE_NAME_BYTES, "%s-policies", podnet->name);
 }
 
 bool podnet_is_policy_table(const struct podnet *podnet, const char *table)
@@ -119,7 +120,7 @@ static const struct number_set *use_set(struct table_writer *table_writer, uint3
     ASSERT(index < table_writer->policies->sets_count);
     const struct number_set *set = &table_writer->policies->sets[index];
     bool *written = &table_writer->written[(size_t)index * KEY_KINDS + kind];
-    (void)snprintf(name, NAME_BYTES, "%s-%u", keys[kind].set_prefix, (unsigned)index);
+    snprintf(name, NAME_BYTES, "%s-%u", keys[kind].set_prefix, (unsigned)index);
     if (set->count != 1 && !*written)
         put_set(&table_writer->nft, name, kind, set);
     *written = true;
@@ -242,8 +243,8 @@ static void put_policy_rule(struct table_writer *table_writer,
     char chain[NAME_BYTES], set[NAME_BYTES];
     if (rule->pods.count == 1 && !is_own(table_writer->podnet, rule->pods.ranges[0].first))
         return;
-    (void)snprintf(chain, sizeof(chain), "fence-%zu", table_writer->rules_count);
-    (void)snprintf(set, sizeof(set), "pods-%zu", table_writer->rules_count++);
+    TEXT_FORMAT(chain, "fence-%zu", table_writer->rules_count);
+    TEXT_FORMAT(set, "pods-%zu", table_writer->rules_count++);
     if (rule->pods.count != 1) {
         declare_set(nft, set, KEY_ADDRESS, false);
         put_own_pods(table_writer, set, &rule->pods);
@@ -313,7 +314,7 @@ static int write_table(struct podnet *podnet, const struct podnet_policies *poli
     char name[TABLE_NAME_BYTES];
     struct table_writer table_writer = {.podnet = podnet, .policies = policies};
     if (trial)
-        (void)snprintf(name, sizeof(name), "%s-trial", podnet->name);
+        TEXT_FORMAT(name, "%s-trial", podnet->name);
     else
         name_table(podnet, name);
     nft_init(&table_writer.nft, name);

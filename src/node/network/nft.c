@@ -271,7 +271,7 @@ void nft_counter(struct nft *nft, const char *name)
 
 static int kernel_error(int errnum, struct error *error)
 {
-    (void)error_set_errno(error, errnum, "nf_tables");
+    error_set_errno(error, errnum, "nf_tables");
     switch (errnum) {
     case EOPNOTSUPP:
     case EPROTONOSUPPORT:

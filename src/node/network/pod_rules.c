@@ -390,7 +390,7 @@ static void add_backup_table(struct podnet *podnet, char name[static BACKUP_NAME
 {
     struct nft nft;
     struct error ignored = ERROR_INIT; /* On failure, the update proceeds without this table. */
-    (void)snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
+    snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         if (chains[i].hook == NF_INET_POST_ROUTING)

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "podnet_internal.h"
 
@@ -27,7 +28,7 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     if (check(config, name, error) < 0)
         return -1;
     struct podnet *podnet = MEM_NEW(struct podnet);
-    snprintf(podnet->name, sizeof(podnet->name), "%s", name);
+    TEXT_COPY(podnet->name, name);
     podnet->network = podnet_ip_of(&config->subnet);
     podnet->prefix_bits = config->prefix_bits;
     podnet->mtu = config->mtu;
@@ -105,7 +106,7 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
 int podnet_purge(const char *name, struct error *error)
 {
     struct podnet *podnet = MEM_NEW(struct podnet);
-    snprintf(podnet->name, sizeof(podnet->name), "%s", name);
+    TEXT_COPY(podnet->name, name);
     podnet->watch_fd = -1;
     podnet->gateway_index = (int)if_nametoindex(name);
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);

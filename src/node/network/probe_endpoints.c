@@ -53,8 +53,8 @@ int podnet_socket_in(int netns_fd, int type)
 static void name_endpoint(const struct podnet *podnet, enum path_kind kind,
                           char name[static IFNAMSIZ])
 {
-    (void)snprintf(name, IFNAMSIZ, PODNET_LINK_PREFIX "%c%.12s", kind == PATH_DIRECT ? 'd' : 't',
-                   podnet->name);
+    snprintf(name, IFNAMSIZ, PODNET_LINK_PREFIX "%c%.12s", kind == PATH_DIRECT ? 'd' : 't',
+             podnet->name);
 }
 
 int podnet_wire_endpoint(struct podnet *podnet, enum path_kind kind, struct error *error)

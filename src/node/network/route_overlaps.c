@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "podnet_internal.h"
 
 /* Routes with a shorter prefix count as default routes, because VPNs split the default into
@@ -141,7 +142,7 @@ int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struc
     if (!found)
         return 0;
     describe(&text, podnet_ip_of(subnet), prefix_bits, 0, &route);
-    (void)error_set(error, ERROR_CONFLICT, "%s", buf_text(&text));
+    error_set(error, ERROR_CONFLICT, "%s", buf_text(&text));
     return -1;
 }
 
@@ -182,7 +183,7 @@ bool podnet_find_overlaps(struct podnet *podnet)
     nl_cache_free(cache);
     if (report.count > 1)
         buf_printf(&report.first, " (and %zu more)", report.count - 1);
-    (void)snprintf(text, sizeof(text), "%s", buf_text(&report.first));
+    TEXT_COPY(text, buf_text(&report.first));
     buf_fini(&report.first);
     bool changed = strcmp(text, podnet->overlap) != 0;
     memcpy(podnet->overlap, text, strlen(text) + 1);

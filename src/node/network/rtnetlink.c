@@ -109,7 +109,7 @@ void podnet_await_carrier(struct nl_sock *socket, const char *name)
         rtnl_link_put(link);
         if (ready)
             return;
-        (void)usleep(1000);
+        usleep(1000);
     }
 }
 

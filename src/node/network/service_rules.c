@@ -421,7 +421,7 @@ void podnet_put_held(struct nft *nft, const struct frontend *frontend, bool add)
 
 void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES])
 {
-    (void)snprintf(name, FRONTENDS_NAME_BYTES, "%s-services", podnet->name);
+    snprintf(name, FRONTENDS_NAME_BYTES, "%s-services", podnet->name);
 }
 
 int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error)

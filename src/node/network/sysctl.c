@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "podnet_internal.h"
 
@@ -21,7 +22,7 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
                   struct error *error)
 {
     char path[128];
-    snprintf(path, sizeof(path), "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
+    TEXT_FORMAT(path, "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
     return write_setting(path, value, error);
 }
 
@@ -132,7 +133,7 @@ int podnet_restore_settings(const struct podnet *podnet, struct error *error)
     char close_wait[24];
     if (is_needed_by_others(podnet))
         return 0;
-    (void)snprintf(close_wait, sizeof(close_wait), "%lu", podnet->old_close_wait_s);
+    TEXT_FORMAT(close_wait, "%lu", podnet->old_close_wait_s);
     if (podnet->old_close_wait_s != 0)
         (void)file_write_setting(CLOSE_WAIT, close_wait);
     if (podnet->liberal_was_off)

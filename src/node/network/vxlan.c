@@ -48,7 +48,7 @@ static int create_device(struct podnet *podnet, const char *name, int index, str
 void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
     /* Do not start with the prefix of pod interfaces, which the nftables rules match. */
-    (void)snprintf(name, IFNAMSIZ, "vx%.13s", podnet->name);
+    snprintf(name, IFNAMSIZ, "vx%.13s", podnet->name);
 }
 
 /* Adds the FDB entry that sends frames for the peer's gateway to the peer. */

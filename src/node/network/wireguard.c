@@ -21,7 +21,7 @@ _Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
 
 void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
-    (void)snprintf(name, IFNAMSIZ, "wg%.13s", podnet->name);
+    snprintf(name, IFNAMSIZ, "wg%.13s", podnet->name);
 }
 
 /* ---- Messages */

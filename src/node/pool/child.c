@@ -50,7 +50,6 @@ static void on_child_exited(uv_poll_t *poll, int result, int events)
 {
     struct pool_child *child = poll->data;
     int status = 0;
-    (void)result, (void)events;
     const pid_t pid = waitpid(child->pid, &status, WNOHANG);
     if (pid == 0)
         return;
@@ -63,15 +62,15 @@ static void on_child_exited(uv_poll_t *poll, int result, int events)
 static pid_t fork_child(int (*run)(void *context), void *context)
 {
     sigset_t all, previous;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &previous);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &previous);
     const pid_t pid = fork();
     if (pid == 0) {
         closefrom(0); /* A process that hangs must not hold the agent's locks and sockets. */
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         _exit(run(context));
     }
-    (void)pthread_sigmask(SIG_SETMASK, &previous, NULL);
+    pthread_sigmask(SIG_SETMASK, &previous, NULL);
     return pid;
 }
 

@@ -84,11 +84,11 @@ void pool_set_low_priority(bool is_low)
 static void hand_back(struct pool_task *task)
 {
     task->has_run = true;
-    (void)pthread_cond_broadcast(&pool.task_has_run);
+    pthread_cond_broadcast(&pool.task_has_run);
     if (task->port == NULL)
         return;
     TAILQ_INSERT_TAIL(&task->port->finished, task, link);
-    (void)uv_async_send(&task->port->async);
+    uv_async_send(&task->port->async);
 }
 
 static void *serve_queue(void *context)
@@ -99,7 +99,7 @@ static void *serve_queue(void *context)
     lock();
     for (;;) {
         while (TAILQ_EMPTY(&queue->waiting))
-            (void)pthread_cond_wait(&queue->has_work, &mutex);
+            pthread_cond_wait(&queue->has_work, &mutex);
         struct pool_task *task = TAILQ_FIRST(&queue->waiting);
         TAILQ_REMOVE(&queue->waiting, task, link);
         unlock();
@@ -129,7 +129,7 @@ static bool add_thread(struct queue *queue)
     pthread_t thread;
     if (thread_start(&thread, 0, serve_queue, queue, &ERROR_INIT) < 0)
         return false;
-    (void)pthread_detach(thread);
+    pthread_detach(thread);
     queue->threads_count++;
     return true;
 }
@@ -244,7 +244,7 @@ static struct pool_task *enqueue(struct pool_task *task, enum pool_queue index, 
     TAILQ_INSERT_TAIL(&queue->waiting, task, link);
     if (++queue->tasks_count > queue->threads_count && queue->threads_count < threads_max[index])
         (void)add_thread(queue); /* If this fails, the task waits for an existing thread. */
-    (void)pthread_cond_signal(&queue->has_work);
+    pthread_cond_signal(&queue->has_work);
     unlock();
     return task;
 }
@@ -279,7 +279,7 @@ void pool_wait(struct pool_task *task)
 {
     lock();
     while (!task->has_run)
-        (void)pthread_cond_wait(&pool.task_has_run, &mutex);
+        pthread_cond_wait(&pool.task_has_run, &mutex);
     unlock();
     mem_free(task);
 }
@@ -288,7 +288,7 @@ void pool_flush(uv_loop_t *loop, enum pool_queue queue)
 {
     lock();
     while (pool.queues[queue].tasks_count > 0)
-        (void)pthread_cond_wait(&pool.task_has_run, &mutex);
+        pthread_cond_wait(&pool.task_has_run, &mutex);
     unlock();
     while (complete_one(loop, &pool.queues[queue]))
         continue;

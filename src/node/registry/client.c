@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "endpoint.h"
 
 /* The manifest types that `image_store_pull` supports. */
@@ -27,7 +28,7 @@ static void add_reason(struct error *error, const struct error *earlier)
     struct error both = *error;
     if (earlier->code == ERROR_NONE)
         return;
-    (void)error_set(&both, error->code, "%.500s; %.500s", error->message, earlier->message);
+    error_set(&both, error->code, "%.500s; %.500s", error->message, earlier->message);
     *error = both;
 }
 
@@ -165,8 +166,7 @@ static int get_blob(struct endpoint *endpoint, void *context, struct error *erro
     struct http_exchange *exchange = NULL;
     char headers[64] = "";
     if (request->offset_bytes > 0)
-        (void)snprintf(headers, sizeof(headers), "Range: bytes=%llu-\r\n",
-                       (unsigned long long)request->offset_bytes);
+        TEXT_FORMAT(headers, "Range: bytes=%llu-\r\n", (unsigned long long)request->offset_bytes);
     if (endpoint_get(endpoint, request->path, headers, &exchange, error) < 0)
         return -1;
     int result = copy_body(exchange, request, error);

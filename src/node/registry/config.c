@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
 
@@ -71,7 +72,7 @@ static int check(const json_t *object, const char *pattern, struct error *error)
         if (!has_type(value, found->type))
             return error_set(error, ERROR_INVALID, "the value of %s%.100s has the wrong type",
                              pattern, key);
-        (void)snprintf(path, sizeof(path), "%s.", found->path);
+        TEXT_FORMAT(path, "%s.", found->path);
         if (json_is_object(value) && check(value, path, error) < 0)
             return -1;
     }
@@ -97,7 +98,7 @@ static int read_yaml(const char *path, json_t **ret_root, struct error *error)
             model_documents_fini(&documents);
         }
         if (result < 0)
-            (void)error_prefix(error, "%s", path);
+            error_prefix(error, "%s", path);
     }
     return result;
 }
@@ -185,8 +186,7 @@ int config_endpoints(const struct config *config, const char *host,
     bool listed =
         mirror != NULL || json_object_get(json_object_get(config->root, "configs"), host) != NULL;
     size_t mirrors_count = count;
-    (void)snprintf(own, sizeof(own), "%s://%s", listed && is_localhost(host) ? "http" : "https",
-                   host);
+    TEXT_FORMAT(own, "%s://%s", listed && is_localhost(host) ? "http" : "https", host);
     /* Do not add the registry's own HTTPS endpoint if a mirror already has its address, for example
      * over plain HTTP. */
     struct http_url url;

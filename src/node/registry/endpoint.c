@@ -38,7 +38,7 @@ int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const c
 
 void endpoint_fini(struct endpoint *endpoint)
 {
-    (void)pthread_mutex_destroy(&endpoint->lock);
+    pthread_mutex_destroy(&endpoint->lock);
     mem_free(endpoint->authorization);
     credentials_fini(&endpoint->credentials);
     http_tls_free(endpoint->tls);
@@ -111,8 +111,7 @@ static bool next_address(const struct http_exchange *exchange, struct http_url *
         return false;
     if (http_url_resolve(url, location, &next, error) == 0) {
         if (url->tls && !next.tls)
-            (void)error_set(error, ERROR_DENIED, "cannot follow a redirect to %s without TLS",
-                            next.host);
+            error_set(error, ERROR_DENIED, "cannot follow a redirect to %s without TLS", next.host);
         *url = next;
     }
     return true;
@@ -211,7 +210,7 @@ static bool wait_for_server(const struct endpoint *endpoint, const struct http_e
     for (unsigned long waited_ms = 0; waited_ms < pause_s * 1000; waited_ms += HTTP_CANCEL_MS) {
         if (endpoint->cancelled != NULL && atomic_load(endpoint->cancelled))
             return false;
-        (void)nanosleep(&piece, NULL);
+        nanosleep(&piece, NULL);
     }
     return true;
 }

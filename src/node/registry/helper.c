@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "os/program.h"
 
 #define HELPER_MS_MAX           10000
@@ -23,8 +24,8 @@ int helper_add_login(const struct config *config, const char *authority, bool is
     if (strlen(name) > HELPER_NAME_BYTES_MAX || strpbrk(name, " /=") != NULL)
         return error_set(error, ERROR_INVALID, "the name of the credential helper is invalid");
     /* Helpers keep their settings in HOME, which systemd does not set. */
-    (void)snprintf(command, sizeof(command), "%sdocker-credential-%s get",
-                   getenv("HOME") == NULL ? "env HOME=/root " : "", name);
+    TEXT_FORMAT(command, "%sdocker-credential-%s get",
+                getenv("HOME") == NULL ? "env HOME=/root " : "", name);
     const int status =
         program_query(command, registry_is_hub(authority) ? HELPER_HUB_SERVER : authority,
                       HELPER_MS_MAX, &output, error);

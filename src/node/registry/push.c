@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "endpoint.h"
 #include "image/digest.h"
 #include "model/encoding/json_field.h"
@@ -21,7 +22,7 @@ static bool has_blob(struct endpoint *endpoint, const char *digest)
     char path[IMAGE_DIGEST_BYTES_MAX + 16];
     struct error ignored = ERROR_INIT; /* A real problem also makes the upload fail. */
     struct http_exchange *exchange = NULL;
-    (void)snprintf(path, sizeof(path), "blobs/%s", digest);
+    TEXT_FORMAT(path, "blobs/%s", digest);
     int result = endpoint_get(endpoint, path, "Range: bytes=0-0\r\n", &exchange, &ignored);
     http_end(exchange);
     return result == 0;
@@ -60,7 +61,7 @@ static int put(struct endpoint *endpoint, const struct http_url *url, const char
     struct http_exchange *exchange = NULL;
     const struct endpoint_request request = {
         .method = "PUT", .url = url, .headers = headers, .body = body};
-    (void)snprintf(headers, sizeof(headers), "Content-Type: %.200s\r\n", type);
+    TEXT_FORMAT(headers, "Content-Type: %.200s\r\n", type);
     int result = endpoint_send(endpoint, &request, &exchange, error);
     http_end(exchange);
     return result;
@@ -80,7 +81,7 @@ static int upload_file(struct endpoint *endpoint, const char *digest, int fd, st
     if (result == 0)
         result = put(endpoint, &url, "application/octet-stream", (struct bytes){data, size_bytes},
                      error);
-    (void)munmap(data, size_bytes);
+    munmap(data, size_bytes);
     return result;
 }
 
@@ -122,7 +123,7 @@ static int push_image(struct endpoint *endpoint, const struct registry_push *pus
         result = push_blob(endpoint, push, json_array_get(layers, i), error);
     if (result == 0)
         result = push_blob(endpoint, push, field_at(manifest, "config"), error);
-    (void)snprintf(path, sizeof(path), "manifests/%s", tag);
+    TEXT_FORMAT(path, "manifests/%s", tag);
     if (result == 0)
         result = endpoint_url(endpoint, path, &url, error);
     if (result == 0)

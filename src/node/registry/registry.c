@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "helper.h"
 #include "image/digest.h"
@@ -45,7 +46,6 @@ static int run_query(const struct registry *registry, int type, const struct cli
 
 static int keep_manifest(void *context, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)error;
     buf_clear(context);
     buf_append(context, data, size_bytes);
     return 0;
@@ -88,8 +88,7 @@ static int manifest(void *context, const struct image_reference *reference, stru
         memcpy(query.cached, image_shared_digest(&known), sizeof(query.cached));
     else
         buf_clear(text);
-    (void)snprintf(query.path, sizeof(query.path), "manifests/%s",
-                   is_tag ? reference->tag : reference->digest);
+    TEXT_FORMAT(query.path, "manifests/%s", is_tag ? reference->tag : reference->digest);
     if (run_query(registry, CLIENT_MANIFEST, &query, &(struct image_sink){text, keep_manifest},
                   error) < 0)
         return -1;
@@ -103,9 +102,8 @@ static int blob(void *context, const struct image_reference *reference, const ch
                 struct error *error)
 {
     struct client_query query = {.offset_bytes = offset_bytes};
-    (void)size_bytes;
-    (void)reference; /* Unused: the worker already has the repository. */
-    (void)snprintf(query.path, sizeof(query.path), "blobs/%s", digest);
+    /* Unused: the worker already has the repository. */
+    TEXT_FORMAT(query.path, "blobs/%s", digest);
     return run_query(context, CLIENT_BLOB, &query, sink, error);
 }
 

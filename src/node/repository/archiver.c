@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "chunker.h"
 #include "format/rfc3339.h"
 #include "format/tree.h"
@@ -118,7 +119,7 @@ static int pop_level(struct archiver *archiver, struct id *ret_id)
 
 static void begin_entry(struct archiver *archiver, const char *name, const struct stat *status)
 {
-    (void)snprintf(archiver->entry.name, sizeof(archiver->entry.name), "%s", name);
+    TEXT_COPY(archiver->entry.name, name);
     archiver->entry.status = *status;
     buf_clear(&archiver->attributes);
 }

@@ -90,7 +90,7 @@ int chunker_store_file(struct chunker *chunker, int fd, uint64_t size_bytes, con
     struct storage_range range = {0, 0};
     uint64_t data_at = 0;
     if (size_bytes > FILE_BYTES_MAX) {
-        (void)record_fail(error, EFBIG, "back up", name);
+        record_fail(error, EFBIG, "back up", name);
         error->code = ERROR_LIMIT;
         return -1;
     }

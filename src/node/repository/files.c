@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define SMALL_BYTES_MAX ((size_t)1 << 20)
 /* Reading a pack's end shows that the pack exists and has at least the right size. */
@@ -32,13 +33,11 @@ static struct path path_of(const struct repository *repository, enum stored_type
     struct path path;
     const char *prefix = repository->prefix, *directory = types[type].directory;
     if (type == STORED_CONFIG || id == NULL)
-        (void)snprintf(path.text, sizeof(path.text), "%s%s", prefix, directory);
+        TEXT_FORMAT(path.text, "%s%s", prefix, directory);
     else if (type == STORED_PACK)
-        (void)snprintf(path.text, sizeof(path.text), "%s%s/%02x/%s", prefix, directory,
-                       id->bytes[0], id_text(id).text);
+        TEXT_FORMAT(path.text, "%s%s/%02x/%s", prefix, directory, id->bytes[0], id_text(id).text);
     else
-        (void)snprintf(path.text, sizeof(path.text), "%s%s/%s", prefix, directory,
-                       id_text(id).text);
+        TEXT_FORMAT(path.text, "%s%s/%s", prefix, directory, id_text(id).text);
     return path;
 }
 

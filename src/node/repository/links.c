@@ -28,5 +28,5 @@ const struct linked_file *linked_files_add(struct linked_files *files, const str
 void linked_files_fini(struct linked_files *files)
 {
     for (struct linked_file *file; (file = RB_ROOT(&files->tree)) != NULL; mem_free(file))
-        (void)RB_REMOVE(linked_file_tree, &files->tree, file);
+        RB_REMOVE(linked_file_tree, &files->tree, file);
 }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "files.h"
 #include "format/json_scan.h"
 #include "format/rfc3339.h"
@@ -41,8 +42,8 @@ static struct host_name host_name(void)
 static int bind_token(const struct id *token)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    (void)snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "shoal-repository-lock-%s",
-                   id_text(token).text);
+    snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "shoal-repository-lock-%s",
+             id_text(token).text);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
         return fd;
@@ -86,7 +87,7 @@ static void parse_lock(struct bytes json, struct other_lock *lock)
         lock->is_exclusive = !bytes_equal_string(fields[EXCLUSIVE], "false");
         lock->is_abandoned = strcmp(buf_text(&host), host_name().text) == 0 &&
                              has_exited(fields[TOKEN], fields[PID]);
-        (void)snprintf(lock->host, sizeof(lock->host), "%s", buf_text(&host));
+        TEXT_COPY(lock->host, buf_text(&host));
     }
 }
 
@@ -188,7 +189,7 @@ int repository_lock(struct repository *repository, bool is_exclusive, struct err
         if (error->code != ERROR_CONFLICT || clock_ms(CLOCK_BOOTTIME) >= until_boot_ms)
             return -1;
         *error = ERROR_INIT;
-        (void)usleep(1000 * (LOCK_RETRY_MS_MAX - randombytes_uniform(LOCK_RETRY_MS_MAX / 2)));
+        usleep(1000 * (LOCK_RETRY_MS_MAX - randombytes_uniform(LOCK_RETRY_MS_MAX / 2)));
     }
     return 0;
 }

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 /* Enough for several prunes during one long restore. */
 #define RELOADS_MAX 8
@@ -21,7 +22,7 @@ static int descend(struct origin *origin, const char *path, struct error *error)
     for (const char *at = path + strspn(path, "/"); *at != '\0'; at += strspn(at, "/")) {
         char name[NAME_MAX + 2];
         size_t name_bytes = strcspn(at, "/");
-        (void)snprintf(name, sizeof(name), "%.*s", (int)name_bytes, at);
+        TEXT_FORMAT(name, "%.*s", (int)name_bytes, at);
         at += name_bytes;
         bool is_directory = S_ISDIR(origin->entry.status.st_mode);
         if (is_directory &&

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "format/json_scan.h"
 #include "format/key_file.h"
@@ -96,7 +97,7 @@ static int read_config(struct repository *repository, struct error *error)
     uint64_t version = 0;
     int result = stored_read_document(repository, STORED_CONFIG, NULL, &json, error);
     if (result < 0 && error->code == ERROR_CORRUPT)
-        (void)error_set(error, ERROR_CORRUPT, "%sconfig is damaged", repository->prefix);
+        error_set(error, ERROR_CORRUPT, "%sconfig is damaged", repository->prefix);
     if (result == 0 &&
         (!json_scan_fields(bytes_of_buf(&json), (const char *const[]){"version", NULL}, &field) ||
          !json_scan_number(field, &version) || version != FORMAT_VERSION))
@@ -166,8 +167,7 @@ int repository_open(struct storage *storage, const struct repository_options *op
     struct repository *repository = MEM_NEW(struct repository);
     repository->storage = storage;
     repository->lock_wait_ms = options->lock_wait_ms;
-    (void)snprintf(repository->prefix, sizeof(repository->prefix), "%s%s", options->path,
-                   options->path[0] != '\0' ? "/" : "");
+    TEXT_FORMAT(repository->prefix, "%s%s", options->path, options->path[0] != '\0' ? "/" : "");
     codec_init(&repository->codec);
     if (open_or_create(repository, options, error) < 0) {
         repository_close(repository);

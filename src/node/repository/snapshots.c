@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "format/json_scan.h"
 #include "format/rfc3339.h"
@@ -28,7 +29,7 @@ int snapshot_write(struct repository *repository, const struct repository_backup
     buf_printf(&json, "{\"time\":\"%s\",\"tree\":\"%s\",\"paths\":[",
                rfc3339_text(rfc3339_from_ms(options->time_ms)).text, id_text(&root->tree).text);
     for (size_t i = 0; i < options->sources_count; i++) {
-        (void)snprintf(path, sizeof(path), "/%s", options->sources[i].name);
+        TEXT_FORMAT(path, "/%s", options->sources[i].name);
         json_append_string(&json, i > 0 ? "," : "", path);
     }
     json_append_string(&json, "],\"hostname\":", options->host != NULL ? options->host : "");
@@ -100,7 +101,7 @@ static int read_snapshot(struct repository *repository, const struct id *id,
     buf_auto_t json = BUF_INIT;
     int result = stored_read_document(repository, STORED_SNAPSHOT, id, &json, error);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
-        (void)error_set(error, ERROR_NOT_FOUND, "snapshot %.8s does not exist", id_text(id).text);
+        error_set(error, ERROR_NOT_FOUND, "snapshot %.8s does not exist", id_text(id).text);
     if (result == 0 && !parse_snapshot(bytes_of_buf(&json), ret_root, snapshot))
         result = error_set(error, ERROR_CORRUPT, "snapshot %.8s is malformed", id_text(id).text);
     return result;

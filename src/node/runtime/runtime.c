@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "exec/probe_worker.h"
 #include "lifecycle/retired.h"
@@ -68,9 +69,9 @@ static void on_client_closed(void *user)
 static void report_other_build(struct runtime *runtime)
 {
     struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_CONFLICT,
-                    "the shim is from another build and still starts all containers; to replace "
-                    "it, reboot the node, or run `shoal node upgrade --replace-shims`");
+    error_set(&error, ERROR_CONFLICT,
+              "the shim is from another build and still starts all containers; to replace "
+              "it, reboot the node, or run `shoal node upgrade --replace-shims`");
     runtime_problem(runtime, NULL, &error);
 }
 
@@ -84,7 +85,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->client = shim_client_new(runtime->loop, link->fd, &callbacks);
     runtime->open_handles++;
     runtime->pongs_count = runtime->pings_count;
-    (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
+    TEXT_COPY(runtime->build, link->own_build);
     runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
     if (runtime->is_shim_outdated)
         report_other_build(runtime);
@@ -151,12 +152,11 @@ static void run_compile_default(struct worker_job *worker_job)
     if (caps_resolve(&plain, &caps_mask, &error) == 0)
         (void)seccomp_cache_get(job->seccomp, &plain, caps_mask, &bpf, &bpf_bytes, &error);
     /* Compiling leaves a megabyte of free heap; return it to the OS. */
-    (void)malloc_trim(0);
+    malloc_trim(0);
 }
 
 static void compiled(struct worker_job *worker_job, bool closing)
 {
-    (void)closing;
     mem_free(WORKER_JOB_OWNER(worker_job, struct compile_job));
 }
 
@@ -232,7 +232,6 @@ static void destroy_orphans(struct worker_job *worker_job)
 static void orphans_done(struct worker_job *worker_job, bool closing)
 {
     struct orphan_job *job = WORKER_JOB_OWNER(worker_job, struct orphan_job);
-    (void)closing;
     mem_free(job->ids);
     mem_free(job);
 }
@@ -286,13 +285,12 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
     if (config->log_dir != NULL &&
         (log_dir[0] != '/' || strlen(log_dir) >= sizeof(runtime->log_dir)))
         return error_set(error, ERROR_INVALID, "the log directory must be an absolute path");
-    snprintf(runtime->log_dir, sizeof(runtime->log_dir), "%s", log_dir);
+    TEXT_COPY(runtime->log_dir, log_dir);
     runtime->log_retention_ms = config->log_budget_bytes > 0 ? config->log_retention_ms : 0;
     runtime->log_budget_bytes = config->log_budget_bytes;
-    snprintf(runtime->data_dir, sizeof(runtime->data_dir), "%s", config->data_dir);
-    snprintf(runtime->run_dir, sizeof(runtime->run_dir), "%s", config->run_dir);
-    snprintf(runtime->node_name, sizeof(runtime->node_name), "%s",
-             config->node_name ? config->node_name : "node");
+    TEXT_COPY(runtime->data_dir, config->data_dir);
+    TEXT_COPY(runtime->run_dir, config->run_dir);
+    TEXT_COPY(runtime->node_name, config->node_name ? config->node_name : "node");
     runtime->network = config->network;
     runtime->cipher = config->cipher;
     runtime->keep_layer = config->keep_layer;
@@ -369,9 +367,9 @@ static void check_log_dir(struct runtime *runtime)
     if (runtime->log_dir[0] == '\0' ||
         (fs_create_dirs(runtime->log_dir, 0755) == 0 && access(runtime->log_dir, W_OK) == 0))
         return;
-    (void)error_set_errno(&error, errno,
-                          "container logs stay in the data directory, because %s is not writable",
-                          runtime->log_dir);
+    error_set_errno(&error, errno,
+                    "container logs stay in the data directory, because %s is not writable",
+                    runtime->log_dir);
     runtime_problem(runtime, NULL, &error);
     runtime->log_dir[0] = '\0';
 }

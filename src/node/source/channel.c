@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
 
@@ -84,7 +85,7 @@ void source_client_close(struct source_client *client)
 
 static int fail_as_killed(struct error *error)
 {
-    (void)error_set(error, ERROR_UNAVAILABLE, "the download was killed");
+    error_set(error, ERROR_UNAVAILABLE, "the download was killed");
     error->errnum = EPIPE;
     return -1;
 }
@@ -105,7 +106,7 @@ static int read_response(struct source_client *client, struct image_tree_transfe
             return fail_as_killed(error);
         body[size] = '\0';
         if (packet[0] == CHANNEL_END) {
-            (void)snprintf(transfer->checksum, sizeof(transfer->checksum), "%.64s", body);
+            TEXT_FORMAT(transfer->checksum, "%.64s", body);
             return 0;
         }
         if (packet[0] == CHANNEL_PAUSE && size == sizeof(pause_ms)) {

@@ -19,7 +19,6 @@ static void add_authorization(const struct source *source, const struct http_url
                               struct buf *headers)
 {
     const char *value = field_text(source->secret, "AUTHORIZATION");
-    (void)url;
     if (value[0] != '\0')
         buf_printf(headers, "Authorization: %s\r\n", value);
 }
@@ -58,7 +57,7 @@ static int read_secret(struct source *source, struct error *error)
         if (length + strspn(value + length, "\r\n") != text.size_bytes)
             return error_set(error, ERROR_INVALID, "the Secret's %s has an invalid character",
                              keys[i]);
-        (void)json_object_set_new(source->secret, keys[i], json_stringn(value, length));
+        json_object_set_new(source->secret, keys[i], json_stringn(value, length));
         buf_clear(&text);
     }
     base64_decode(json_text(json_object_get(data, "ca.crt")), &text);
@@ -105,7 +104,7 @@ static void free_source(struct source *source)
     for (size_t i = 0; i < IMAGE_TREE_LANES; i++) {
         for (size_t j = 0; j < SOURCE_SERVERS_MAX; j++)
             http_end(source->lanes[i].servers[j].exchange);
-        (void)close(source->lanes[i].fd);
+        close(source->lanes[i].fd);
     }
     for (size_t i = 0; i < source->count; i++)
         mem_free(source->files[i].path);

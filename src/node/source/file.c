@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "source_internal.h"
 
 #define MD5_CHARS 32
@@ -26,7 +27,7 @@ void source_parse_etag(const char *text, char ret_etag[static SOURCE_ETAG_BYTES]
     const char *start = text + (text[0] == '"');
     const size_t length = strcspn(start, "\"");
     const bool is_usable = !string_has_prefix(text, "W/") && length < SOURCE_ETAG_BYTES;
-    (void)snprintf(ret_etag, SOURCE_ETAG_BYTES, "%.*s", is_usable ? (int)length : 0, start);
+    snprintf(ret_etag, SOURCE_ETAG_BYTES, "%.*s", is_usable ? (int)length : 0, start);
 }
 
 /* rclone's S3 server sends a range with status 200. */
@@ -76,7 +77,7 @@ static int check_response(const struct source_file *file, const struct http_exch
 {
     char etag[SOURCE_ETAG_BYTES], expected[48];
     source_parse_etag(source_header(exchange, "etag"), etag);
-    (void)snprintf(expected, sizeof(expected), "bytes %s", range != NULL ? range : "0-");
+    TEXT_FORMAT(expected, "bytes %s", range != NULL ? range : "0-");
     if (file->checksum[0] == '\0' &&
         (file->etag[0] != '\0' ? strcmp(etag, file->etag) != 0 : range != NULL))
         return error_set(error, ERROR_CORRUPT, "the file may have changed during the download");

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "source_internal.h"
 
@@ -16,7 +17,6 @@
 static void add_token(const struct source *source, const struct http_url *url, struct buf *headers)
 {
     const char *token = field_text(source->secret, "HF_TOKEN");
-    (void)url;
     if (token[0] != '\0')
         buf_printf(headers, "Authorization: Bearer %s\r\n", token);
 }
@@ -62,8 +62,7 @@ static int add_entries(struct source *source, const struct buf *page, struct err
                              "the source's Secret");
         if (strlen(checksum) != (is_large ? 64 : COMMIT_CHARS))
             return error_set(error, ERROR_CORRUPT, "a file has no valid size or checksum");
-        (void)snprintf(file.checksum, sizeof(file.checksum), "%s:%.64s",
-                       is_large ? "sha256" : "git", checksum);
+        TEXT_FORMAT(file.checksum, "%s:%.64s", is_large ? "sha256" : "git", checksum);
         if (source_add_file(source, field_text(entry, "path"), &file, error) < 0)
             return -1;
     }

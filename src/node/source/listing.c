@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
@@ -18,7 +19,7 @@ json_t *source_parse_patterns(const char *list)
 {
     json_t *patterns = json_object();
     for (; *(list += strspn(list, ", ")) != '\0'; list += strcspn(list, ","))
-        (void)json_object_setn_new(patterns, list, strcspn(list, ","), json_false());
+        json_object_setn_new(patterns, list, strcspn(list, ","), json_false());
     return patterns;
 }
 
@@ -30,7 +31,7 @@ static bool match_patterns(json_t *patterns, const char *path)
         buf_auto_t full = BUF_INIT;
         buf_printf(&full, "%s%s", pattern, pattern[strlen(pattern) - 1] == '/' ? "*" : "");
         if (fnmatch(buf_text(&full), path, FNM_NOESCAPE) == 0) {
-            (void)json_object_set_new(patterns, pattern, json_true());
+            json_object_set_new(patterns, pattern, json_true());
             matches = true;
         }
     }
@@ -73,7 +74,7 @@ int source_add_only_file(struct source *source, const char *path, struct error *
     if (slash == NULL || slash[1] == '\0')
         return error_set(error, ERROR_INVALID, "the URL must end with the name of a file");
     if (sha256[0] != '\0')
-        (void)snprintf(file.checksum, sizeof(file.checksum), "sha256:%.64s", sha256);
+        TEXT_FORMAT(file.checksum, "sha256:%.64s", sha256);
     return source_probe_file(source, &file, error) < 0
                ? -1
                : source_add_file(source, slash + 1, &file, error);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
 #include "repository/s3.h"
@@ -90,7 +91,7 @@ static int fail_with_response(const struct http_exchange *exchange, const struct
     char text[200];
     const int status = http_status(exchange);
     const char *header = http_header(exchange, "x-error-message", 0);
-    (void)snprintf(text, sizeof(text), "%s", header != NULL ? header : "");
+    TEXT_COPY(text, header != NULL ? header : "");
     if (header == NULL)
         s3_element_text(bytes_of_buf(body), "Message", text, sizeof(text));
     const bool is_transient = status >= 500 || status == 408 || status == 429;
@@ -174,8 +175,7 @@ int source_get(struct source_lane *lane, const char *url, const char *range,
             return 0;
         }
         if (is_trusted)
-            (void)snprintf(lane->region, sizeof(lane->region), "%s",
-                           source_header(exchange, "x-amz-bucket-region"));
+            TEXT_COPY(lane->region, source_header(exchange, "x-amz-bucket-region"));
         if (redirect(exchange, &at, error) < 0)
             return -1;
     }

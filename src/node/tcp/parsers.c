@@ -68,8 +68,7 @@ void tcp_parser_release(struct tcp_parser *parser)
             (++kept_count == KEPT_MAX ||
              strcmp(other->namespace_name, parser->namespace_name) == 0))
             parser->is_kept = false;
-    (void)uv_timer_start(&parser->idle_timer, on_idle,
-                         parser->is_kept ? KEPT_IDLE_MS : EXTRA_IDLE_MS, 0);
+    uv_timer_start(&parser->idle_timer, on_idle, parser->is_kept ? KEPT_IDLE_MS : EXTRA_IDLE_MS, 0);
 }
 
 static void on_interrupted(void *user, struct bytes packet, const struct error *error)
@@ -85,7 +84,7 @@ void tcp_parser_interrupt(struct tcp_parser *parser)
     parser->user = parser;
     parser->on_packet = on_interrupted;
     (void)packet_send(parser->fd, PACKET_BROKEN, (struct bytes){NULL, 0});
-    (void)uv_timer_start(&parser->idle_timer, on_idle, EXTRA_IDLE_MS, 0);
+    uv_timer_start(&parser->idle_timer, on_idle, EXTRA_IDLE_MS, 0);
 }
 
 static void reap(struct tcp_parser *parser)
@@ -105,7 +104,6 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 {
     static _Alignas(max_align_t) uint8_t packet[PACKET_BYTES_MAX];
     struct tcp_parser *parser = poll->data;
-    (void)events;
     const ssize_t size = status < 0 ? 0 : recv(parser->fd, packet, sizeof(packet), MSG_DONTWAIT);
     if (size > 0 && parser->user != NULL)
         parser->on_packet(parser->user, (struct bytes){packet, (size_t)size}, NULL);
@@ -121,7 +119,7 @@ static struct tcp_parser *parser_start(struct tcp_parsers *parsers, const char *
     struct worker_process process;
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0) {
-        (void)error_set_errno(error, errno, "cannot start a worker process");
+        error_set_errno(error, errno, "cannot start a worker process");
         return NULL;
     }
     fd_auto_t input_fd = ends[1];

@@ -83,7 +83,7 @@ static void release_parser(struct tcp_query *query)
     while (next != NULL && strcmp(next->namespace_name, query->namespace_name) != 0)
         next = TAILQ_NEXT(next, link);
     if (next != NULL)
-        (void)uv_timer_start(&next->timer, on_timer, 0, QUEUE_MS);
+        uv_timer_start(&next->timer, on_timer, 0, QUEUE_MS);
 }
 
 static void on_packet(void *user, struct bytes packet, const struct error *error)
@@ -103,7 +103,7 @@ static void on_packet(void *user, struct bytes packet, const struct error *error
                query->sent_bytes <= (query->options.tls ? SENT_BYTES_MAX : 0)) {
         query->delay_ms = delay_ms_of(query);
         query->is_workers_turn = false;
-        (void)uv_timer_stop(&query->timer);
+        uv_timer_stop(&query->timer);
         tcp_stream_write(query->stream, packet);
         tcp_stream_limit_reads(query->stream, PACKET_INPUT_BYTES_MAX);
     } else {
@@ -147,8 +147,8 @@ static void begin_turn(struct tcp_query *query, enum packet_type type, struct by
 {
     query->is_workers_turn = true;
     query->turn_began_ms = uv_now(query->parsers->loop);
-    (void)uv_timer_start(&query->timer, on_timer,
-                         query->delay_ms < TCP_QUERY_DELAY_MS_MAX ? QUEUE_MS : 0, QUEUE_MS);
+    uv_timer_start(&query->timer, on_timer, query->delay_ms < TCP_QUERY_DELAY_MS_MAX ? QUEUE_MS : 0,
+                   QUEUE_MS);
     if (query->stream != NULL)
         tcp_stream_limit_reads(query->stream, 0);
     if (query->parser != NULL) {

@@ -146,7 +146,6 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 {
     static char shared[TCP_READ_BYTES_MAX]; /* Each read is consumed before the next one. */
     const struct tcp_stream *stream = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(shared, (unsigned)stream->read_bytes_max);
 }
 
@@ -167,7 +166,7 @@ void tcp_stream_limit_reads(struct tcp_stream *stream, size_t size_bytes)
     ASSERT(size_bytes <= TCP_READ_BYTES_MAX);
     stream->read_bytes_max = size_bytes;
     if (size_bytes == 0)
-        (void)uv_read_stop((uv_stream_t *)&stream->tcp);
+        uv_read_stop((uv_stream_t *)&stream->tcp);
     else if (stream->is_connected)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
 }

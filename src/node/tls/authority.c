@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define DAY_S UINT64_C(86400)
 /* The CA's validity is backdated by this much, because client clocks may be behind. */
@@ -189,8 +190,7 @@ static X509 *build_authority(EVP_PKEY *key, uint64_t created_wall_s)
     ASSERT(size_bytes > 0 &&
            EVP_Digest(encoded, (size_t)size_bytes, hash, NULL, EVP_sha256(), NULL) == 1);
     OPENSSL_free(encoded);
-    (void)snprintf(subject, sizeof(subject), "shoal %02x%02x%02x%02x", hash[0], hash[1], hash[2],
-                   hash[3]);
+    TEXT_FORMAT(subject, "shoal %02x%02x%02x%02x", hash[0], hash[1], hash[2], hash[3]);
     X509 *certificate =
         begin_certificate(key, subject, created_wall_s - EARLY_S,
                           created_wall_s + TLS_AUTHORITY_YEARS * UINT64_C(365) * DAY_S);

@@ -79,7 +79,7 @@ EVP_PKEY *tls_certificate_read_key(const X509 *certificate, const char *text, st
     if (problem == NULL)
         return key;
     EVP_PKEY_free(key);
-    (void)error_set(error, ERROR_INVALID, "%s", problem);
+    error_set(error, ERROR_INVALID, "%s", problem);
     return NULL;
 }
 

@@ -96,7 +96,7 @@ static void on_turn(uv_timer_t *timer)
 void accept_ready(struct net *net)
 {
     if (net->accepts_count++ == 0)
-        (void)uv_timer_start(&net->turn, on_turn, 0, 0);
+        uv_timer_start(&net->turn, on_turn, 0, 0);
     if (net->accepts_count <= ACCEPTS_MAX)
         accept_one(net);
 }

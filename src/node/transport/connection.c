@@ -68,8 +68,7 @@ void connection_fail_errno(struct connection *connection, int errnum, const char
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
-    (void)error_set_errno(&error, errnum, "%s %s", what,
-                          address_format(&connection->address, text));
+    error_set_errno(&error, errnum, "%s %s", what, address_format(&connection->address, text));
     connection_end(connection, &error, false);
 }
 
@@ -83,9 +82,9 @@ static void on_fail_timer(uv_timer_t *timer)
 void connection_fail_soon(struct connection *connection, int errnum, const char *what)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    (void)error_set_errno(&connection->pending, errnum, "%s %s", what,
-                          address_format(&connection->address, text));
-    (void)uv_timer_start(&connection->timer, on_fail_timer, 0, 0);
+    error_set_errno(&connection->pending, errnum, "%s %s", what,
+                    address_format(&connection->address, text));
+    uv_timer_start(&connection->timer, on_fail_timer, 0, 0);
 }
 
 static void report_handshake(const struct connection *connection, enum seal_verdict verdict)
@@ -107,21 +106,21 @@ void connection_reject(struct connection *connection, enum seal_verdict verdict)
     connection->net->stats.streams_rejected[verdict]++;
     if (connection->handshake != NULL)
         report_handshake(connection, verdict);
-    (void)address_format(&connection->address, text);
+    address_format(&connection->address, text);
     if (verdict == SEAL_WRONG_PEER)
-        (void)error_set(&error, ERROR_UNAVAILABLE, "%s is no longer node %016" PRIx64, text,
-                        connection->expected_id);
+        error_set(&error, ERROR_UNAVAILABLE, "%s is no longer node %016" PRIx64, text,
+                  connection->expected_id);
     else if (verdict == SEAL_BAD_VERSION)
-        (void)error_set(&error, ERROR_DENIED,
-                        "%s is not Shoal, or runs an incompatible version; check the address, and "
-                        "install the same version on both sides",
-                        text);
+        error_set(&error, ERROR_DENIED,
+                  "%s is not Shoal, or runs an incompatible version; check the address, and "
+                  "install the same version on both sides",
+                  text);
     else if (verdict == SEAL_OWN_PACKET)
-        (void)error_set(&error, ERROR_INVALID, "%s is this node's own address", text);
+        error_set(&error, ERROR_INVALID, "%s is this node's own address", text);
     else
-        (void)error_set(&error, ERROR_DENIED,
-                        "%s is not in this cluster, or its data was modified in transit (%s)", text,
-                        seal_verdict_name(verdict));
+        error_set(&error, ERROR_DENIED,
+                  "%s is not in this cluster, or its data was modified in transit (%s)", text,
+                  seal_verdict_name(verdict));
     connection_end(connection, &error, false);
 }
 
@@ -134,9 +133,9 @@ static void on_setup_timeout(uv_timer_t *timer)
     struct error error = ERROR_INIT;
     if (connection->state == CONNECTION_HANDSHAKE)
         connection->net->stats.streams_timed_out++;
-    (void)error_set(
-        &error, ERROR_TIMEOUT, "%s did not %s in time", address_format(&connection->address, text),
-        connection->state == CONNECTION_CONNECTING ? "respond" : "finish the handshake");
+    error_set(&error, ERROR_TIMEOUT, "%s did not %s in time",
+              address_format(&connection->address, text),
+              connection->state == CONNECTION_CONNECTING ? "respond" : "finish the handshake");
     connection_end(connection, &error, false);
 }
 
@@ -149,7 +148,7 @@ static void on_user_timer(uv_timer_t *timer)
 void connection_set_timer(struct connection *connection, uint64_t timeout_ms)
 {
     if (connection->state != CONNECTION_CLOSED && connection->pending.code == ERROR_NONE)
-        (void)uv_timer_start(&connection->timer, on_user_timer, timeout_ms, 0);
+        uv_timer_start(&connection->timer, on_user_timer, timeout_ms, 0);
 }
 
 /* ---- Opening */
@@ -200,7 +199,7 @@ void connection_begin_handshake(struct connection *connection)
                                                (uint64_t)clock_read(CLOCK_REALTIME).tv_sec};
     connection->state = CONNECTION_HANDSHAKE;
     connection->handshake = MEM_NEW(struct seal_handshake);
-    (void)uv_timer_start(&connection->timer, on_setup_timeout, net->config.handshake_timeout_ms, 0);
+    uv_timer_start(&connection->timer, on_setup_timeout, net->config.handshake_timeout_ms, 0);
     seal_random_bytes(seed, sizeof(seed));
     if (connection->outgoing) {
         connection_tune_socket(connection);
@@ -235,7 +234,7 @@ static void limit_segments(struct connection *connection)
         return;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &(int){SEGMENT_BYTES_MAX}, sizeof(int));
     if (uv_tcp_open(&connection->tcp, fd) < 0)
-        (void)close(fd);
+        close(fd);
 }
 
 struct connection *connection_connect(struct net *net, uint64_t to_id,
@@ -251,7 +250,7 @@ struct connection *connection_connect(struct net *net, uint64_t to_id,
     connection->handler = net_handler_of(purpose);
     connection->user_data = user_data;
     (void)sockaddr_from(address, sockaddr_family(address), &sockaddr);
-    (void)uv_timer_start(&connection->timer, on_setup_timeout, net->config.connect_timeout_ms, 0);
+    uv_timer_start(&connection->timer, on_setup_timeout, net->config.connect_timeout_ms, 0);
     limit_segments(connection);
     int status = uv_tcp_connect(&connection->connect, &connection->tcp, &sockaddr.sa, on_connected);
     if (status < 0)

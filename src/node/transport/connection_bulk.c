@@ -130,7 +130,7 @@ static void on_opened(void *context)
 void connection_open_in_pool(struct connection *connection)
 {
     ASSERT(!connection->is_opening && !connection->in.overflowed);
-    (void)uv_read_stop((uv_stream_t *)&connection->tcp);
+    uv_read_stop((uv_stream_t *)&connection->tcp);
     connection->is_opening = true;
     batch_start(connection, BUF_INIT, open_in_worker, on_opened);
 }

@@ -27,9 +27,9 @@ static void opened(struct connection *connection)
     connection_drop_handshake(connection);
     connection->state = CONNECTION_OPEN;
     if (connection->pending.code == ERROR_NONE)
-        (void)uv_timer_stop(&connection->timer);
+        uv_timer_stop(&connection->timer);
     if (connection->paused)
-        (void)uv_read_stop((uv_stream_t *)&connection->tcp);
+        uv_read_stop((uv_stream_t *)&connection->tcp);
     if (net->callbacks.admits != NULL &&
         !net->callbacks.admits(net->callbacks.context, connection->peer.id)) {
         connection_reject(connection, SEAL_BANNED);
@@ -127,7 +127,6 @@ static size_t process(struct connection *connection, struct bytes in)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct connection *connection = handle->data;
-    (void)suggested_bytes;
     *ret_buffer =
         uv_buf_init((char *)connection->net->read,
                     connection_is_bulk(connection, BULK_READ_BYTES) ? BULK_READ_BYTES : READ_BYTES);
@@ -142,7 +141,7 @@ static void explain_rejection(const struct connection *connection, const char *a
     struct tm utc;
     time_t seconds = (time_t)expires_wall_s;
     if (expires_wall_s == 0) {
-        (void)error_set(
+        error_set(
             ret_error, ERROR_DENIED,
             "%s closed the connection: it runs an incompatible version of Shoal, it belongs to "
             "another cluster, this node is banned, or the cluster key was rotated while this node "
@@ -151,13 +150,13 @@ static void explain_rejection(const struct connection *connection, const char *a
         return;
     }
     if (gmtime_r(&seconds, &utc) != NULL)
-        (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &utc);
-    (void)error_set(ret_error, ERROR_DENIED,
-                    "%s rejected the token (valid until %s): it is for another cluster, has "
-                    "expired by that node's clock, or the cluster key was rotated; run `shoal "
-                    "token` on a cluster node to get a new one, and check that both run compatible "
-                    "versions of Shoal",
-                    address, text);
+        strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &utc);
+    error_set(ret_error, ERROR_DENIED,
+              "%s rejected the token (valid until %s): it is for another cluster, has "
+              "expired by that node's clock, or the cluster key was rotated; run `shoal "
+              "token` on a cluster node to get a new one, and check that both run compatible "
+              "versions of Shoal",
+              address, text);
 }
 
 static void read_ended(struct connection *connection, int status)
@@ -168,11 +167,11 @@ static void read_ended(struct connection *connection, int status)
         connection_fail_errno(connection, -status, "lost the connection to");
         return;
     }
-    (void)address_format(&connection->address, text);
+    address_format(&connection->address, text);
     if (connection->state == CONNECTION_HANDSHAKE)
         explain_rejection(connection, text, &error);
     else
-        (void)error_set(&error, ERROR_UNAVAILABLE, "%s closed the connection unexpectedly", text);
+        error_set(&error, ERROR_UNAVAILABLE, "%s closed the connection unexpectedly", text);
     connection_end(connection, &error, false);
 }
 
@@ -230,7 +229,7 @@ void connection_pause(struct connection *connection)
 {
     connection->paused = true;
     if (connection->state == CONNECTION_OPEN)
-        (void)uv_read_stop((uv_stream_t *)&connection->tcp);
+        uv_read_stop((uv_stream_t *)&connection->tcp);
 }
 
 void connection_deliver(struct connection *connection)
@@ -255,7 +254,7 @@ void connection_resume(struct connection *connection)
         return;
     connection->paused = false;
     if (connection->state == CONNECTION_OPEN && connection->pending.code == ERROR_NONE)
-        (void)uv_timer_start(&connection->timer, on_resume, 0, 0);
+        uv_timer_start(&connection->timer, on_resume, 0, 0);
 }
 
 void connection_discard(struct connection *connection)

@@ -108,8 +108,8 @@ static void reject_size(struct connection *connection)
 {
     struct error error = ERROR_INIT;
     connection->net->stats.streams_rejected[SEAL_TOO_LONG]++;
-    (void)error_set(&error, ERROR_LIMIT, "a message from the peer is longer than %zu bytes",
-                    NET_MESSAGE_BYTES_MAX);
+    error_set(&error, ERROR_LIMIT, "a message from the peer is longer than %zu bytes",
+              NET_MESSAGE_BYTES_MAX);
     connection_end(connection, &error, false);
 }
 

@@ -43,8 +43,7 @@ static int listen_tcp(struct net *net, const struct address *listen, struct erro
         accept_tune(net);
         return 0;
     }
-    (void)error_set_errno(error, -status, "cannot listen on %s (TCP)",
-                          address_format(listen, text));
+    error_set_errno(error, -status, "cannot listen on %s (TCP)", address_format(listen, text));
     if (status == UV_EADDRINUSE)
         error->code = ERROR_EXISTS;
     return -1;

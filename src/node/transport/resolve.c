@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/sockaddr.h"
 #include "resolver/channel.h"
 #include "resolver/sockets.h"
@@ -58,7 +59,7 @@ static void on_deliver(uv_timer_t *timer)
 static void finish(struct net_resolve *resolve)
 {
     resolve->finished = true;
-    (void)uv_timer_start(&resolve->timer, on_deliver, 0, 0);
+    uv_timer_start(&resolve->timer, on_deliver, 0, 0);
 }
 
 /* ---- c-ares integration */
@@ -85,7 +86,6 @@ static void take_family(struct net_resolve *resolve, const struct ares_addrinfo 
 static void on_answer(void *context, int status, int timeouts, struct ares_addrinfo *result)
 {
     struct net_resolve *resolve = context;
-    (void)timeouts;
     if (resolve->finished || status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
         if (result != NULL)
             ares_freeaddrinfo(result);
@@ -99,11 +99,10 @@ static void on_answer(void *context, int status, int timeouts, struct ares_addri
         ares_freeaddrinfo(result);
     if (resolve->addresses_count == 0 &&
         (status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_SUCCESS))
-        (void)error_set(&resolve->error, ERROR_NOT_FOUND, "host '%s' not found", resolve->host);
+        error_set(&resolve->error, ERROR_NOT_FOUND, "host '%s' not found", resolve->host);
     else if (resolve->addresses_count == 0)
-        (void)error_set(&resolve->error,
-                        status == ARES_ETIMEOUT ? ERROR_TIMEOUT : ERROR_UNAVAILABLE,
-                        "cannot resolve '%s': %s", resolve->host, ares_strerror(status));
+        error_set(&resolve->error, status == ARES_ETIMEOUT ? ERROR_TIMEOUT : ERROR_UNAVAILABLE,
+                  "cannot resolve '%s': %s", resolve->host, ares_strerror(status));
     finish(resolve);
 }
 
@@ -119,14 +118,14 @@ static void start_query(struct net_resolve *resolve)
             resolver_open_channel(&resolve->resolver.channel, options,
                                   ARES_OPT_SOCK_STATE_CB | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
     if (status != ARES_SUCCESS) {
-        (void)error_set(&resolve->error, ERROR_UNAVAILABLE, "cannot resolve '%s': %s",
-                        resolve->host, ares_strerror(status));
+        error_set(&resolve->error, ERROR_UNAVAILABLE, "cannot resolve '%s': %s", resolve->host,
+                  ares_strerror(status));
         finish(resolve);
         return;
     }
     resolve->has_channel = true;
     struct ares_addrinfo_hints hints = {.ai_family = AF_UNSPEC, .ai_flags = ARES_AI_NOSORT};
-    (void)uv_timer_start(&resolve->timer, on_tick, TICK_MS, TICK_MS);
+    uv_timer_start(&resolve->timer, on_tick, TICK_MS, TICK_MS);
     ares_getaddrinfo(resolve->resolver.channel, resolve->host, NULL, &hints, on_answer, resolve);
 }
 
@@ -143,7 +142,7 @@ static int parse_host(struct net_resolve *resolve, const char *text, uint16_t po
         struct address probe;
         char numeric[32];
         /* Use `address_parse` to validate the port. */
-        (void)snprintf(numeric, sizeof(numeric), "0.0.0.0:%.8s", colon + 1);
+        TEXT_FORMAT(numeric, "0.0.0.0:%.8s", colon + 1);
         if (strlen(colon + 1) > 5 || address_parse(numeric, 0, &probe, error) != 0)
             return error_set(error, ERROR_INVALID,
                              "invalid address '%.100s': expected HOST or HOST:PORT", text);

@@ -66,7 +66,7 @@ static int read_file(const char *path,
     if (result == 0 && parse(text, ret_cluster, error) != 0)
         result = error_prefix(error, "token file %s", path);
     if (!is_stdin)
-        (void)close(fd);
+        close(fd);
     sodium_memzero(text, sizeof(text));
     return result;
 }

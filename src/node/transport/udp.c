@@ -154,7 +154,6 @@ static void listen_for_datagrams(struct udp *udp)
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
     struct udp *udp = poll->data;
-    (void)events;
     if (status < 0) {
         /* A negative status means POLLERR: the socket's error queue has entries, and libuv has
          * stopped polling. */
@@ -234,9 +233,8 @@ static int open_socket(struct address *listen, int *ret_fd, struct error *error)
     if (bind(fd, &sockaddr.sa, size_bytes) != 0 ||
         getsockname(fd, &sockaddr.sa, &size_bytes) != 0) {
         int errnum = errno;
-        (void)close(fd);
-        (void)error_set_errno(error, errnum, "cannot listen on %s (UDP)",
-                              address_format(listen, text));
+        close(fd);
+        error_set_errno(error, errnum, "cannot listen on %s (UDP)", address_format(listen, text));
         if (errnum == EADDRINUSE)
             error->code = ERROR_EXISTS;
         return -1;
@@ -257,7 +255,7 @@ int udp_open(struct net *net, struct address *listen, struct error *error)
     udp->family = sockaddr_family(listen);
     int status = uv_poll_init(net->loop, &udp->poll, fd);
     if (status < 0) {
-        (void)close(fd);
+        close(fd);
         mem_free(udp);
         return error_set_errno(error, -status, "cannot poll the UDP socket");
     }
@@ -272,7 +270,7 @@ static void on_poll_closed(uv_handle_t *handle)
 {
     struct udp *udp = handle->data;
     struct net *net = udp->net;
-    (void)close(udp->fd);
+    close(udp->fd);
     mem_free(udp);
     net_handle_closed(net);
 }

@@ -28,21 +28,17 @@ static void on_open(struct connection *connection)
 
 static void on_chunk(struct connection *connection, enum seal_chunk chunk, struct bytes plain)
 {
-    (void)chunk;
-    (void)plain;
     connection_reject(connection, SEAL_BAD_FLAGS);
 }
 
 static void on_written(struct connection *connection)
 {
-    (void)connection; /* Only the handshake is ever written. */
+    /* Only the handshake is ever written. */
 }
 
 static void on_end(struct connection *connection, const struct error *error, bool silent)
 {
     struct net *net = connection->net;
-    (void)error;
-    (void)silent;
     if (net->watch != connection)
         return;
     net->watch = NULL;

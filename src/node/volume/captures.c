@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "dirtree/mirror.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
@@ -14,7 +15,7 @@
 /* Formats the path of the capture's directory, relative to the volumes directory. */
 static const char *directory_of(uint64_t id, char path[static PATH_BYTES])
 {
-    (void)snprintf(path, PATH_BYTES, CAPTURES "/%016" PRIx64, id);
+    snprintf(path, PATH_BYTES, CAPTURES "/%016" PRIx64, id);
     return path;
 }
 
@@ -74,6 +75,6 @@ int volume_capture_accept(const char *data_dir, uint64_t id, const char *name, s
                           struct error *error)
 {
     char directory[PATH_BYTES], from[2 * PATH_BYTES];
-    (void)snprintf(from, sizeof(from), "%s/" DATA, directory_of(id, directory));
+    TEXT_FORMAT(from, "%s/" DATA, directory_of(id, directory));
     return volume_accept_from(data_dir, from, name, about, error);
 }

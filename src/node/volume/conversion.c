@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
 #include "filesystem_internal.h"
@@ -111,7 +112,7 @@ int volume_conversion_commit(struct volume_conversion *conversion, uint64_t now_
     const struct volume_conversion_options *options = &conversion->options;
     char path[VOLUME_NAME_BYTES_MAX + sizeof(DATA) + 1], name[FS_ID_BYTES];
     uint8_t about[VOLUME_ABOUT_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" DATA, options->name);
+    TEXT_FORMAT(path, "%s/" DATA, options->name);
     if (volume_identify_directory(conversion->volumes_fd, path) !=
         volume_identify_directory(conversion->data_fd, "."))
         return error_set(error, ERROR_CONFLICT, "its data was replaced meanwhile");
@@ -121,7 +122,7 @@ int volume_conversion_commit(struct volume_conversion *conversion, uint64_t now_
             0 ||
         fsync(conversion->volume_fd) < 0 || fsync(conversion->staging_fd) < 0)
         return error_set_errno(error, errno, "cannot replace its directory");
-    (void)snprintf(path, sizeof(path), CAPTURES "/%s", volume_fs_name(options->staging_id, name));
+    TEXT_FORMAT(path, CAPTURES "/%s", volume_fs_name(options->staging_id, name));
     (void)volume_trash_converted(conversion->volumes_fd, path, options->name, now_seconds);
     return 0;
 }

@@ -40,7 +40,7 @@ struct dirtree_size volume_disk_measure(const char *data_dir, uint32_t time_ms_m
 
 static const char *spare_name(unsigned number, char name[static 16])
 {
-    (void)snprintf(name, 16, "%u", number);
+    snprintf(name, 16, "%u", number);
     return name;
 }
 

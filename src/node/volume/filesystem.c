@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
 
@@ -36,12 +37,12 @@ uint64_t volume_fs_of(int dir_fd, const char *path)
 static int format_target(int volumes_fd, uint64_t id, char ret_target[static PATH_MAX])
 {
     char path[32], name[FS_ID_BYTES];
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", volumes_fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", volumes_fd);
     ssize_t chars = readlink(path, ret_target, PATH_MAX - LINK_CHARS - 1);
     if (chars < 0)
         return -1;
-    (void)snprintf(ret_target + chars, LINK_CHARS + 1, LINK_PREFIX "%s" LINK_SUFFIX,
-                   volume_fs_name(id, name));
+    snprintf(ret_target + chars, LINK_CHARS + 1, LINK_PREFIX "%s" LINK_SUFFIX,
+             volume_fs_name(id, name));
     return 0;
 }
 
@@ -105,7 +106,6 @@ struct link_count {
 static void count_link(struct link_search *search, int dir_fd)
 {
     struct link_count *links = search->context;
-    (void)dir_fd;
     links->count += search->fs.id == links->id;
 }
 
@@ -287,13 +287,13 @@ static void open_link(struct link_search *search, int dir_fd)
     take_back_image(search, dir_fd);
     if (remove_unfinished(search->volumes_fd, dir_fd) < 0 ||
         (search->fs.id != 0 && repair_link(search->volumes_fd, dir_fd, search->fs.id) < 0))
-        (void)error_set_errno(error, errno, "cannot repair the link of volume %s", search->fs.name);
+        error_set_errno(error, errno, "cannot repair the link of volume %s", search->fs.name);
 }
 
 static int adopt_filesystem(int volumes_fd, uint64_t id, const char *fs_name)
 {
     char name[FS_ID_BYTES + 16];
-    (void)snprintf(name, sizeof(name), "found-%.16s", fs_name);
+    TEXT_FORMAT(name, "found-%.16s", fs_name);
     fd_auto_t fd = volume_open_directory(volumes_fd, name, true);
     char target[PATH_MAX];
     return fd < 0 || format_target(volumes_fd, id, target) < 0 ? -1 : symlinkat(target, fd, DATA);
@@ -309,12 +309,12 @@ static bool open_filesystem(void *context, int parent_fd, const char *name)
     if (fs_fd < 0 || unlinkat(parent_fd, name, AT_REMOVEDIR) == 0)
         return true;
     if (volume_fs_mount(fs_fd, error) < 0) {
-        (void)error_prefix(error, "file system %s", name);
+        error_prefix(error, "file system %s", name);
         return true;
     }
     volume_fs_remove_snapshots(fs_fd);
     if (volume_fs_count_links(volumes_fd, id) == 0 && adopt_filesystem(volumes_fd, id, name) < 0)
-        (void)error_set_errno(error, errno, "cannot link to file system %s", name);
+        error_set_errno(error, errno, "cannot link to file system %s", name);
     return true;
 }
 
@@ -331,7 +331,6 @@ int volume_fs_open_all(const char *data_dir, struct error *error)
 static bool close_filesystem(void *context, int parent_fd, const char *name)
 {
     fd_auto_t fs_fd = volume_open_directory(parent_fd, name, false);
-    (void)context;
     if (fs_fd >= 0)
         volume_fs_unmount(fs_fd);
     return true;

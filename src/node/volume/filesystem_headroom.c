@@ -27,8 +27,6 @@ static struct volume_fs_usage read_usage(const char *data_dir, uint64_t id)
 
 static bool note_snapshot(void *context, int dir_fd, const char *name)
 {
-    (void)dir_fd;
-    (void)name;
     *(bool *)context = true;
     return false;
 }
@@ -46,7 +44,7 @@ static void reclaim_space(const char *data_dir, uint64_t id, uint64_t free_bytes
             read_usage(data_dir, id).free_bytes >= free_bytes)
             return;
         if (has_snapshot)
-            (void)sleep(1);
+            sleep(1);
         else if (volume_fs_compact(data_dir, id, cancelled) == 0)
             break;
     }

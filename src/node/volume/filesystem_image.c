@@ -15,6 +15,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
 #include "os/program.h"
@@ -34,14 +35,14 @@
 
 const char *volume_fs_name(uint64_t id, char ret_name[static FS_ID_BYTES])
 {
-    (void)snprintf(ret_name, FS_ID_BYTES, "%016" PRIx64, id);
+    snprintf(ret_name, FS_ID_BYTES, "%016" PRIx64, id);
     return ret_name;
 }
 
 int volume_fs_lock(int volumes_fd, uint64_t id, bool waits, struct error *error)
 {
     char name[FS_ID_BYTES], path[PATH_BYTES];
-    (void)snprintf(path, sizeof(path), FILESYSTEMS "/%s", volume_fs_name(id, name));
+    TEXT_FORMAT(path, FILESYSTEMS "/%s", volume_fs_name(id, name));
     int fd = volume_open_directory(volumes_fd, path, false);
     if (fd >= 0 && TEMP_FAILURE_RETRY(flock(fd, waits ? LOCK_EX : LOCK_EX | LOCK_NB)) == 0)
         return fd;
@@ -58,8 +59,8 @@ void volume_fs_unlock(int fs_fd)
 int volume_fs_open(const char *data_dir, uint64_t id, const char *path, struct error *error)
 {
     char name[FS_ID_BYTES], full[2 * PATH_BYTES];
-    (void)snprintf(full, sizeof(full), VOLUMES "/" FILESYSTEMS "/%s/" FS_MOUNT "/%s",
-                   volume_fs_name(id, name), path);
+    TEXT_FORMAT(full, VOLUMES "/" FILESYSTEMS "/%s/" FS_MOUNT "/%s", volume_fs_name(id, name),
+                path);
     return volume_open_below(data_dir, full, false, error);
 }
 
@@ -89,11 +90,11 @@ static int open_loop_control(struct error *error)
 static int open_loop(int number, char ret_path[static PATH_BYTES])
 {
     char text[PATH_BYTES], *end = NULL;
-    (void)snprintf(ret_path, PATH_BYTES, "/sys/block/loop%d/dev", number);
+    snprintf(ret_path, PATH_BYTES, "/sys/block/loop%d/dev", number);
     if (file_read_string(AT_FDCWD, ret_path, text, sizeof(text)) < 0)
         return -1;
     unsigned long major = strtoul(text, &end, 10), minor = strtoul(end + (*end == ':'), NULL, 10);
-    (void)snprintf(ret_path, PATH_BYTES, LOOP_PREFIX "%d", number);
+    snprintf(ret_path, PATH_BYTES, LOOP_PREFIX "%d", number);
     return open_device(ret_path, S_IFBLK, makedev((unsigned)major, (unsigned)minor));
 }
 
@@ -125,7 +126,7 @@ static int attach_loop(int image_fd, char ret_path[static PATH_BYTES], struct er
 
 static const char *mount_point(int fs_fd, char ret_path[static PATH_BYTES])
 {
-    (void)snprintf(ret_path, PATH_BYTES, "/proc/self/fd/%d/" FS_MOUNT, fs_fd);
+    snprintf(ret_path, PATH_BYTES, "/proc/self/fd/%d/" FS_MOUNT, fs_fd);
     return ret_path;
 }
 
@@ -178,7 +179,7 @@ void volume_fs_retire(const char *data_dir, const struct volume_fs *fs)
         if (syncfs(root_fd) == 0)
             (void)ioctl(root_fd, FITRIM, &(struct fstrim_range){.len = UINT64_MAX});
         volume_fs_unmount(fs_fd);
-        (void)snprintf(path, sizeof(path), TRASH "/%s/" FS_IMAGE, fs->name);
+        TEXT_FORMAT(path, TRASH "/%s/" FS_IMAGE, fs->name);
         (void)renameat(fs_fd, FS_IMAGE, volumes_fd, path);
     }
     volume_fs_unlock(fs_fd);
@@ -187,7 +188,7 @@ void volume_fs_retire(const char *data_dir, const struct volume_fs *fs)
 int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status)
 {
     char name[FS_ID_BYTES], path[PATH_BYTES];
-    (void)snprintf(path, sizeof(path), FILESYSTEMS "/%s/" FS_IMAGE, volume_fs_name(id, name));
+    TEXT_FORMAT(path, FILESYSTEMS "/%s/" FS_IMAGE, volume_fs_name(id, name));
     return fstatat(volumes_fd, path, ret_status, 0);
 }
 
@@ -196,7 +197,7 @@ int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status)
 static int run_mkfs(const char *arguments, struct error *error)
 {
     char command[3 * PATH_BYTES];
-    (void)snprintf(command, sizeof(command), "mkfs.btrfs %s", arguments);
+    TEXT_FORMAT(command, "mkfs.btrfs %s", arguments);
     int status = program_run(command, PROGRAM_SHOW_ERRORS, error);
     if (status < 0 && error->code == ERROR_NOT_FOUND)
         return error_set(error, ERROR_UNSUPPORTED, "mkfs.btrfs is missing; install btrfs-progs");
@@ -239,7 +240,7 @@ int volume_fs_format(int fs_fd, uint64_t size_bytes, struct error *error)
         allocate_image(image_fd, size_bytes, error) < 0 ? -1 : attach_loop(image_fd, device, error);
     if (device_fd < 0)
         return -1;
-    (void)snprintf(arguments, sizeof(arguments), MKFS_OPTIONS " %s", device);
+    TEXT_FORMAT(arguments, MKFS_OPTIONS " %s", device);
     return run_mkfs(arguments, error) < 0 ? -1 : mount_device(device, fs_fd, error);
 }
 
@@ -278,7 +279,7 @@ int volume_fs_shrink(int fs_fd, uint64_t size_bytes)
 {
     struct btrfs_ioctl_dev_info_args device;
     struct btrfs_ioctl_vol_args size = {.fd = 0};
-    (void)snprintf(size.name, sizeof(size.name), "%" PRIu64, size_bytes);
+    TEXT_FORMAT(size.name, "%" PRIu64, size_bytes);
     fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
     fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
     if (image_fd < 0 || ioctl(root_fd, BTRFS_IOC_RESIZE, &size) < 0 ||

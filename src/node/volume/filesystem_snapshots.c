@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -48,7 +49,7 @@ bool volume_fs_settle(const char *data_dir, uint64_t id, const atomic_bool *canc
     while (is_freeing_snapshots(fd)) {
         if (monotonic_ms() >= end_ms || atomic_load(cancelled))
             return false;
-        (void)usleep(SETTLE_POLL_MS * 1000);
+        usleep(SETTLE_POLL_MS * 1000);
     }
     return true;
 }
@@ -72,7 +73,7 @@ static int check_subvolumes(int root_fd, int snapshots_fd, struct error *error)
 static void destroy_snapshot(int snapshots_fd, const char *name)
 {
     struct btrfs_ioctl_vol_args arguments = {.fd = 0};
-    (void)snprintf(arguments.name, sizeof(arguments.name), "%s", name);
+    TEXT_COPY(arguments.name, name);
     (void)ioctl(snapshots_fd, BTRFS_IOC_SNAP_DESTROY, &arguments);
 }
 
@@ -86,18 +87,18 @@ int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id,
         return -1;
     fd_auto_t root_fd = volume_open_directory(snapshots_fd, "..", false);
     struct btrfs_ioctl_vol_args_v2 arguments = {.fd = root_fd, .flags = BTRFS_SUBVOL_RDONLY};
-    (void)snprintf(path, sizeof(path), "%.16s/" DATA, volume_fs_name(snapshot_id, arguments.name));
+    TEXT_FORMAT(path, "%.16s/" DATA, volume_fs_name(snapshot_id, arguments.name));
     errno = ENOSPC;
     int fd = space_of_fd(snapshots_fd, &space) < 0 || space.free_bytes < free_bytes_min ||
                      ioctl(snapshots_fd, BTRFS_IOC_SNAP_CREATE_V2, &arguments) < 0
                  ? -1
                  : volume_open_directory(snapshots_fd, path, false);
     if (fd < 0 && errno == ENOSPC)
-        (void)error_set(error, ERROR_NO_SPACE,
-                        "the volume is too full for a snapshot; delete files, raise the PVC's size "
-                        "or stop its pods");
+        error_set(error, ERROR_NO_SPACE,
+                  "the volume is too full for a snapshot; delete files, raise the PVC's size "
+                  "or stop its pods");
     else if (fd < 0)
-        (void)error_set_errno(error, errno, "cannot take a snapshot");
+        error_set_errno(error, errno, "cannot take a snapshot");
     else if (check_subvolumes(root_fd, snapshots_fd, error) == 0)
         return fd;
     fd_close(fd);
@@ -115,7 +116,6 @@ void volume_fs_remove_snapshot(const char *data_dir, uint64_t id, uint64_t snaps
 
 static bool remove_snapshot(void *context, int snapshots_fd, const char *name)
 {
-    (void)context;
     destroy_snapshot(snapshots_fd, name);
     return true;
 }

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "volume_internal.h"
 
 uint64_t volume_decode_id(const json_t *json)
@@ -19,14 +20,14 @@ uint64_t volume_decode_id(const json_t *json)
 json_t *volume_encode_id(uint64_t id)
 {
     char text[17];
-    (void)snprintf(text, sizeof(text), "%016" PRIx64, id);
+    TEXT_FORMAT(text, "%016" PRIx64, id);
     return json_string(text);
 }
 
 void volume_decode_text(const json_t *json, char *text, size_t size_bytes)
 {
     if (strlen(json_text(json)) < size_bytes)
-        (void)snprintf(text, size_bytes, "%s", json_text(json));
+        snprintf(text, size_bytes, "%s", json_text(json));
 }
 
 void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manifest)
@@ -59,7 +60,7 @@ static json_t *encode(const struct volume_manifest *manifest)
 {
     json_t *nodes = json_array();
     for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
-        (void)json_array_append_new(nodes, volume_encode_id(manifest->nodes[i]));
+        json_array_append_new(nodes, volume_encode_id(manifest->nodes[i]));
     return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:s*}",
                      "claim", manifest->pvc, "uid", manifest->uid, "size", manifest->size, "retain",
                      (int)manifest->retain, "policyVersion",

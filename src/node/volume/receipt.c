@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/text.h"
 #include "os/file.h"
 
 #define RECEIPT    "receipt"
@@ -43,8 +44,7 @@ int volume_receipt_write(const char *data_dir, const char *name,
                          const struct volume_receipt *receipt, struct error *error)
 {
     char text[TEXT_BYTES];
-    (void)snprintf(text, sizeof(text), "%016" PRIx64 "-%" PRIu32, receipt->digest,
-                   receipt->revision);
+    TEXT_FORMAT(text, "%016" PRIx64 "-%" PRIu32, receipt->digest, receipt->revision);
     int fd = open_volume(data_dir, name);
     return finish(fd, fd >= 0 && symlinkat(text, fd, RECEIPT) == 0 && fsync(fd) == 0, name, error);
 }
@@ -56,7 +56,7 @@ bool volume_receipt_read(const char *data_dir, const char *name, struct volume_r
     if (fd < 0)
         return false;
     bool found = readlinkat(fd, RECEIPT, text, sizeof(text) - 1) > 0;
-    (void)close(fd);
+    close(fd);
     ret_receipt->digest = strtoull(text, &end, 16);
     if (!found || *end != '-')
         return false;

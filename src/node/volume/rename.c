@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "volume_internal.h"
 
@@ -17,7 +18,7 @@ bool volume_has_data(int dir_fd, const char *name)
 {
     char path[VOLUME_NAME_BYTES_MAX + 64];
     struct stat status;
-    (void)snprintf(path, sizeof(path), "%s/" DATA, name);
+    TEXT_FORMAT(path, "%s/" DATA, name);
     return fstatat(dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
@@ -27,7 +28,7 @@ int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const cha
 {
     for (unsigned i = 1; i <= OLD_COPIES_MAX; i++) {
         char to[VOLUME_NAME_BYTES_MAX];
-        (void)snprintf(to, sizeof(to), "%.200s-old-%u", name, i);
+        TEXT_FORMAT(to, "%.200s-old-%u", name, i);
         if (renameat(from_fd, from, volumes_fd, to) == 0)
             return 0;
         if (errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR)
@@ -39,7 +40,7 @@ int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const cha
 int volume_vacate(int volumes_fd, const char *name)
 {
     char about[VOLUME_NAME_BYTES_MAX + 64];
-    (void)snprintf(about, sizeof(about), "%s/" ABOUT, name);
+    TEXT_FORMAT(about, "%s/" ABOUT, name);
     /* A manifest without data is not worth keeping. */
     if (!volume_has_data(volumes_fd, name) && errno == ENOENT) {
         (void)unlinkat(volumes_fd, about, 0);
@@ -72,7 +73,7 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
                      : error_set(error, ERROR_NOT_FOUND, "volume %s not found", from);
     if (result == 0 && strcmp(from, to) != 0 && (replace(fd, from, to) < 0 || fsync(fd) < 0))
         result = error_set_errno(error, errno, "cannot rename volume %s to %s", from, to);
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
@@ -96,7 +97,7 @@ uint64_t volume_origin(int dir_fd, const char *path)
     char file[VOLUME_NAME_BYTES_MAX];
     struct stat data;
     uint64_t stored[2];
-    (void)snprintf(file, sizeof(file), "%s/../" ORIGIN, path);
+    TEXT_FORMAT(file, "%s/../" ORIGIN, path);
     fd_auto_t fd = openat(dir_fd, file, O_RDONLY | O_CLOEXEC);
     return fd >= 0 && read(fd, stored, sizeof(stored)) == (ssize_t)sizeof(stored) &&
                    fstatat(dir_fd, path, &data, 0) == 0 && stored[0] == data.st_ino
@@ -158,12 +159,11 @@ int volume_exchange(const char *data_dir, const char *from, const char *to, stru
     int to_fd = from_fd < 0 ? -1 : openat(fd, to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = to_fd < 0 ? -1 : exchange_data(from_fd, to_fd);
     if (result < 0 && errno == EEXIST)
-        (void)error_set(error, ERROR_CONFLICT, VOLUME_EXCHANGED, from);
+        error_set(error, ERROR_CONFLICT, VOLUME_EXCHANGED, from);
     else if (result < 0)
-        (void)error_set_errno(error, errno, "cannot exchange the data of volumes %s and %s", from,
-                              to);
+        error_set_errno(error, errno, "cannot exchange the data of volumes %s and %s", from, to);
     fd_close(to_fd);
     fd_close(from_fd);
-    (void)close(fd);
+    close(fd);
     return result;
 }

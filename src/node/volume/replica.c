@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/stream.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -22,7 +23,7 @@ bool replica_read(const char *data_dir, const char *name, struct replica *ret_re
     char path[VOLUME_NAME_BYTES_MAX + 32];
     struct replica_record record;
     struct error missing = ERROR_INIT;
-    (void)snprintf(path, sizeof(path), VOLUMES "/" REPLICAS "/%s", name);
+    TEXT_FORMAT(path, VOLUMES "/" REPLICAS "/%s", name);
     int fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
     bool exists = fd >= 0 && faccessat(fd, DATA, F_OK, 0) == 0 &&
                   replica_record_read(fd, &record, &missing) == 0 &&
@@ -50,7 +51,6 @@ static bool visit_replica(void *context, int replicas_fd, const char *name)
 {
     const struct replica_visitor *visitor = context;
     struct replica replica;
-    (void)replicas_fd;
     return !replica_read(visitor->data_dir, name, &replica) ||
            visitor->visit(visitor->context, &replica);
 }
@@ -106,7 +106,7 @@ int replica_verify(const char *data_dir, const char *name, const char *uid,
 static bool has_become_volume(const struct locked_replica *replica)
 {
     char volume[VOLUME_NAME_BYTES_MAX + 8];
-    (void)snprintf(volume, sizeof(volume), "../%s", replica->name);
+    TEXT_FORMAT(volume, "../%s", replica->name);
     return replica->data_fd < 0 && replica->record.is_promoted &&
            volume_has_data(replica->replicas_fd, volume);
 }
@@ -252,7 +252,6 @@ static bool tidy_replica(void *context, int replicas_fd, const char *name)
     struct locked_replica replica = {
         .data_dir = visitor->data_dir, .name = name, .cancelled = &never_wait};
     struct error ignored = ERROR_INIT;
-    (void)replicas_fd;
     if (replica_lock(&replica, false, &ignored) == 0) {
         if (!replica.record.is_pending)
             (void)replica_remove_file(&replica, REPLICA_SPOOL, &ignored);

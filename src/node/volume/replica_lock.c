@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/file.h"
 #include "replica_internal.h"
@@ -58,7 +59,7 @@ int replica_lock(struct locked_replica *replica, bool create, struct error *erro
     while (replica->replicas_fd >= 0 && (result = try_lock(replica, create)) > 0) {
         if (replica->cancelled != NULL && atomic_load(replica->cancelled))
             return error_set(error, ERROR_UNAVAILABLE, "canceled");
-        (void)usleep(LOCK_POLL_US);
+        usleep(LOCK_POLL_US);
     }
     if (result == 0)
         replica->data_fd = volume_open_data(replica->fd);
@@ -177,7 +178,7 @@ int replica_make_volume(struct locked_replica *replica, uint32_t epoch, struct e
                          replica->name);
     record.epoch_min = epoch;
     record.is_promoted = true;
-    (void)snprintf(from, sizeof(from), REPLICAS "/%s/" DATA, replica->name);
+    TEXT_FORMAT(from, REPLICAS "/%s/" DATA, replica->name);
     if (replica_commit(replica, record, error) < 0 ||
         volume_receipt_revoke(replica->data_dir, replica->name, error) < 0)
         return -1;
@@ -195,7 +196,7 @@ int replica_make_orphan(struct locked_replica *replica, struct error *error)
                 fsync(fd) < 0
             ? error_set_errno(error, errno, "cannot rename the replica of volume %s", replica->name)
             : 0;
-    (void)close(fd);
+    close(fd);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "replica_internal.h"
 
@@ -81,14 +82,14 @@ int replica_record_write(int replica_fd, const struct replica_record *record, st
 {
     char text[RECORD_BYTES_MAX];
     json_t *json = volume_delta_encode(&record->last);
-    (void)json_object_update_new(json, json_pack("{s:b, s:b, s:b, s:b, s:I, s:I, s:I}", "partial",
-                                                 (int)(record->state == REPLICA_PARTIAL), "damaged",
-                                                 (int)(record->state == REPLICA_DAMAGED), "pending",
-                                                 (int)record->is_pending, "promoted",
-                                                 (int)record->is_promoted, "minEpoch",
-                                                 (json_int_t)record->epoch_min, "scrubbed",
-                                                 (json_int_t)record->scrubbed_wall_ms, "admitted",
-                                                 (json_int_t)record->admitted_bytes));
+    json_object_update_new(json,
+                           json_pack("{s:b, s:b, s:b, s:b, s:I, s:I, s:I}", "partial",
+                                     (int)(record->state == REPLICA_PARTIAL), "damaged",
+                                     (int)(record->state == REPLICA_DAMAGED), "pending",
+                                     (int)record->is_pending, "promoted", (int)record->is_promoted,
+                                     "minEpoch", (json_int_t)record->epoch_min, "scrubbed",
+                                     (json_int_t)record->scrubbed_wall_ms, "admitted",
+                                     (json_int_t)record->admitted_bytes));
     struct bytes contents = dump(json, text, sizeof(text));
     errno = EOVERFLOW;
     if (contents.size_bytes == 0 || volume_write_file(replica_fd, REPLICA_RECORD, contents) < 0)
@@ -104,7 +105,7 @@ struct replica replica_record_describe(const struct replica_record *record, cons
                               .digest = record->last.digest,
                               .metadata_digest = record->last.metadata_digest,
                               .is_damaged = record->state == REPLICA_DAMAGED};
-    (void)snprintf(replica.volume, sizeof(replica.volume), "%s", name);
+    TEXT_COPY(replica.volume, name);
     memcpy(replica.pvc, record->last.pvc, sizeof(replica.pvc));
     memcpy(replica.uid, record->last.uid, sizeof(replica.uid));
     return replica;

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -46,7 +47,7 @@ static void forget_index(const struct volume_sender *sender, const char *name)
 static void keep_index(const struct volume_sender *sender, int fd, const char *name)
 {
     char path[32];
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", fd);
     forget_index(sender, name);
     (void)!linkat(AT_FDCWD, path, sender->indexes_fd, name, AT_SYMLINK_FOLLOW);
 }
@@ -92,8 +93,8 @@ int volume_sender_open(const char *data_dir, const char *name, uint64_t peer,
     struct volume_sender *sender = MEM_NEW(struct volume_sender);
     *sender = (struct volume_sender){
         .cancelled = cancelled, .indexes_fd = indexes_fd, .data_fd = data_fd, .index_fd = -1};
-    (void)snprintf(sender->base_name, sizeof(sender->base_name), "%016" PRIx64 "-base", peer);
-    (void)snprintf(sender->sent_name, sizeof(sender->sent_name), "%016" PRIx64 "-sent", peer);
+    TEXT_FORMAT(sender->base_name, "%016" PRIx64 "-base", peer);
+    TEXT_FORMAT(sender->sent_name, "%016" PRIx64 "-sent", peer);
     volume_each_entry(indexes_fd, ".", forget_if_old, sender);
     *ret_sender = sender;
     return 0;
@@ -106,8 +107,8 @@ void volume_sender_close(struct volume_sender *sender)
     dirtree_index_close(sender->index);
     dirtree_index_close(sender->base);
     fd_close(sender->index_fd);
-    (void)close(sender->indexes_fd);
-    (void)close(sender->data_fd);
+    close(sender->indexes_fd);
+    close(sender->data_fd);
     mem_free(sender);
 }
 

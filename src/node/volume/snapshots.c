@@ -41,7 +41,7 @@ bool volume_has_snapshots(const char *data_dir, const char *name)
     for (const struct dirent *entry; dir != NULL && !found && (entry = readdir(dir)) != NULL;)
         found = entry->d_name[0] != '.';
     if (dir != NULL)
-        (void)closedir(dir);
+        closedir(dir);
     return found;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
 
@@ -31,7 +32,7 @@ static struct volume_proof *proof_new(const char *name, enum reason reason)
         return NULL;
     struct volume_proof *proof = MEM_NEW(struct volume_proof);
     proof->reason = reason;
-    (void)snprintf(proof->name, sizeof(proof->name), "%s", name);
+    TEXT_COPY(proof->name, name);
     return proof;
 }
 
@@ -81,7 +82,7 @@ static void forget_created(const char *data_dir, const char *name)
     if (fd < 0)
         return;
     (void)unlinkat(fd, name, 0);
-    (void)close(fd);
+    close(fd);
 }
 
 /* Moves the volume to the trash first, and writes the proof last. If the agent crashes in between,
@@ -95,9 +96,8 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
     if (proof == NULL)
         return error_set(error, ERROR_DENIED,
                          "cannot delete the volume: it has not been confirmed to be unneeded");
-    (void)snprintf(from, sizeof(from), "%s%s", proof->reason == REASON_REPLICA ? REPLICAS "/" : "",
-                   proof->name);
-    (void)snprintf(entry, sizeof(entry), "%" PRIu64 "-%s", now_seconds, proof->name);
+    TEXT_FORMAT(from, "%s%s", proof->reason == REASON_REPLICA ? REPLICAS "/" : "", proof->name);
+    TEXT_FORMAT(entry, "%" PRIu64 "-%s", now_seconds, proof->name);
     fd_auto_t fd = volume_open_below(data_dir, VOLUMES, false, error);
     fd_auto_t trash_fd = fd < 0 ? -1 : volume_open_below(data_dir, VOLUMES "/" TRASH, true, error);
     int result = trash_fd < 0 ? -1 : 0;
@@ -114,7 +114,7 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
 int volume_trash_converted(int volumes_fd, const char *from, const char *name, uint64_t now_seconds)
 {
     char entry[ENTRY_BYTES_MAX];
-    (void)snprintf(entry, sizeof(entry), "%" PRIu64 "-%s", now_seconds, name);
+    TEXT_FORMAT(entry, "%" PRIu64 "-%s", now_seconds, name);
     fd_auto_t trash_fd = volume_open_directory(volumes_fd, TRASH, true);
     return trash_fd < 0 || write_proof(volumes_fd, from, "0-converted") < 0
                ? -1
@@ -126,7 +126,7 @@ static const char *read_proof(int trash_fd, const char *entry, char text[static 
                               uint64_t *ret_age_seconds)
 {
     char path[ENTRY_BYTES_MAX + sizeof(PROOF)], *end = NULL;
-    (void)snprintf(path, sizeof(path), "%s/" PROOF, entry);
+    TEXT_FORMAT(path, "%s/" PROOF, entry);
     ssize_t size_bytes = readlinkat(trash_fd, path, text, PROOF_BYTES_MAX - 1);
     text[size_bytes > 0 ? size_bytes : 0] = '\0';
     *ret_age_seconds = strtoull(text, &end, 10);
@@ -141,12 +141,12 @@ static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
     if (kind == NULL)
         return 0;
     age_seconds += elapsed_seconds;
-    (void)snprintf(aged, sizeof(aged), "%" PRIu64 "-%s", age_seconds, kind);
+    TEXT_FORMAT(aged, "%" PRIu64 "-%s", age_seconds, kind);
     if (age_seconds < VOLUME_TRASH_SECONDS)
         return write_proof(trash_fd, entry, aged);
     /* Remove the data before the proof. An entry without a proof would be restored, even if it was
      * partly deleted. */
-    (void)snprintf(data, sizeof(data), "%s/" DATA, entry);
+    TEXT_FORMAT(data, "%s/" DATA, entry);
     fd_auto_t volumes_fd = open_directory(trash_fd, "..");
     return volumes_fd < 0 || volume_fs_release(volumes_fd, TRASH, entry) < 0 ||
                    dirtree_remove(trash_fd, data) < 0
@@ -181,7 +181,7 @@ static int each_entry(const char *data_dir, int (*visit)(int, const char *, uint
                                      entries[count]->d_name);
         free(entries[count]);
     }
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
@@ -195,7 +195,6 @@ static int rescue_entry(int trash_fd, const char *entry, uint64_t unused)
     char text[PROOF_BYTES_MAX];
     uint64_t seconds = 0;
     const char *name = volume_parse_discarded(entry, &seconds);
-    (void)unused;
     if (read_proof(trash_fd, entry, text, &seconds) != NULL || !volume_has_data(trash_fd, entry))
         return 0;
     fd_auto_t fd = open_directory(trash_fd, "..");

@@ -106,7 +106,7 @@ int replica_open_index(const char *data_dir, const char *name, struct error *err
     errno = ENOENT;
     int fd = volume_is_name(name) ? open(buf_text(&path), O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0)
-        (void)error_set_errno(error, errno, "cannot open the index of the replica");
+        error_set_errno(error, errno, "cannot open the index of the replica");
     return fd;
 }
 

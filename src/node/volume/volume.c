@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
 
@@ -43,7 +44,7 @@ void volume_each_entry(int dir_fd, const char *path,
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
             !visit(context, fd, entry->d_name))
             break;
-    (void)closedir(dir);
+    closedir(dir);
 }
 
 int volume_open_below(const char *data_dir, const char *name, bool create, struct error *error)
@@ -64,7 +65,7 @@ bool volume_is_name(const char *name)
 int volume_write_file(int dir_fd, const char *name, struct bytes contents)
 {
     char temporary[NAME_MAX + 1];
-    (void)snprintf(temporary, sizeof(temporary), "%s.new", name);
+    TEXT_FORMAT(temporary, "%s.new", name);
     int fd = openat(dir_fd, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     bool written =
         fd >= 0 && fd_write_all(fd, contents.data, contents.size_bytes) == 0 && fsync(fd) == 0;
@@ -207,7 +208,7 @@ static DIR *list(int fd, struct error *error)
 {
     DIR *dir = fdopendir(fd);
     if (dir == NULL) {
-        (void)error_set_errno(error, errno, VOLUMES);
+        error_set_errno(error, errno, VOLUMES);
         fd_close(fd);
     }
     return dir;
@@ -230,7 +231,7 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
             continue;
         more = visit(context, entry->d_name, read_about(dirfd(dir), entry->d_name, data));
     }
-    (void)closedir(dir);
+    closedir(dir);
     return 0;
 }
 
@@ -294,7 +295,7 @@ int volume_install(const char *data_dir, const char *from, const char *name, str
     int fd = volume_open_below(data_dir, VOLUMES, false, error);
     int result = fd < 0 ? -1 : accept(fd, from, name, about);
     if (fd >= 0 && result < 0)
-        (void)error_set_errno(error, errno, "volume %s", name);
+        error_set_errno(error, errno, "volume %s", name);
     fd_close(fd);
     return result < 0 ? -1 : volume_note_created(data_dir, name, error);
 }
@@ -305,7 +306,7 @@ int volume_accept_from(const char *data_dir, const char *from, const char *name,
     int fd = volume_open_below(data_dir, VOLUMES, false, error);
     int result = fd < 0 ? -1 : volume_finish_data(fd, from);
     if (fd >= 0 && result < 0)
-        (void)error_set_errno(error, errno, "volume %s", name);
+        error_set_errno(error, errno, "volume %s", name);
     fd_close(fd);
     return result < 0 ? -1 : volume_install(data_dir, from, name, about, error);
 }
@@ -313,7 +314,7 @@ int volume_accept_from(const char *data_dir, const char *from, const char *name,
 int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error)
 {
     char from[VOLUME_NAME_BYTES_MAX + 32];
-    (void)snprintf(from, sizeof(from), INCOMING "/%s/" DATA, name);
+    TEXT_FORMAT(from, INCOMING "/%s/" DATA, name);
     return volume_accept_from(data_dir, from, name, about, error);
 }
 
@@ -351,7 +352,7 @@ int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *
         if (name != NULL)
             visit(context, name, since_seconds, read_about(dirfd(dir), entry->d_name, data));
     }
-    (void)closedir(dir);
+    closedir(dir);
     return 0;
 }
 
@@ -362,10 +363,9 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
     struct error missing = ERROR_INIT;
     struct stat image;
     char path[VOLUME_NAME_BYTES_MAX + 64];
-    (void)snprintf(path, sizeof(path), VOLUMES "/%s", name);
+    TEXT_FORMAT(path, VOLUMES "/%s", name);
     if (since_seconds > 0)
-        (void)snprintf(path, sizeof(path), VOLUMES "/" TRASH "/%" PRIu64 "-%s", since_seconds,
-                       name);
+        TEXT_FORMAT(path, VOLUMES "/" TRASH "/%" PRIu64 "-%s", since_seconds, name);
     fd_auto_t fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
     fd_auto_t data_fd = fd < 0 ? -1 : volume_open_data(fd);
     if (data_fd >= 0)

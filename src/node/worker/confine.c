@@ -228,7 +228,7 @@ int worker_confine(enum worker_access access, struct error *error)
 {
     const bool is_root = geteuid() == 0;
     (void)prctl(PR_SET_NAME, "shoal-worker", 0, 0, 0);
-    (void)umask(022);
+    umask(022);
     limit_resources();
     /* WORKER_ACCESS_NONE needs no root directory, because none of its calls takes a path. */
     if ((access == WORKER_ACCESS_DIRECTORY && enter_root(WORKER_FD_DIRECTORY, error) < 0) ||

@@ -79,6 +79,6 @@ int worker_serve(struct worker_task *task,
         memcpy(&exchange->channel.fd, CMSG_DATA(CMSG_FIRSTHDR(&envelope.message)), sizeof(int));
         if (thread_start(&thread, 0, serve_exchange, exchange, error) < 0)
             return -1;
-        (void)pthread_detach(thread);
+        pthread_detach(thread);
     }
 }

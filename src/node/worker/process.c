@@ -56,15 +56,15 @@ static int spawn_worker(const struct worker_kind *kind, const int fds[static WOR
     for (char **variable = environ; *variable != NULL && count < VARIABLES_MAX; variable++)
         if (is_inherited(*variable, kind->access))
             environment[count++] = *variable;
-    (void)sigemptyset(&none);
+    sigemptyset(&none);
     ASSERT(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&attributes, &none);
     int errnum = place_descriptors(fds, &actions);
     if (errnum == 0)
         errnum = posix_spawn(ret_pid, "/proc/self/exe", &actions, &attributes, argv, environment);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
     return errnum;
 }
 

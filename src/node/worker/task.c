@@ -33,7 +33,7 @@ void worker_run_if_wanted(const struct worker_kind *kind, int argc, char **argv)
     struct worker_task task = {.channel = {.fd = WORKER_FD_CHANNEL, .log_fd = -1},
                                .input_fd = if_open(WORKER_FD_INPUT),
                                .directory_fd = if_open(WORKER_FD_DIRECTORY)};
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     worker_finish(&task.channel, run_task(kind, &task, &error), &error);
     _exit(EXIT_SUCCESS);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/decode/ingress.h"
 #include "sim_internal.h"
 
@@ -47,12 +48,12 @@ static struct seen observe(struct sim *sim)
 static void write_canary(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "apiVersion: networking.k8s.io/v1\n"
-                   "kind: Ingress\n"
-                   "metadata: {name: canary, annotations: {%scanary: 'true', %s: '%s'}}\n"
-                   "spec: {defaultBackend: {service: {name: s%u, port: {number: 80}}}}\n",
-                   MODEL_INGRESS_ANNOTATION, MODEL_ANNOTATION_CANARY_STEPS, STEPS, number);
+    TEXT_FORMAT(text,
+                "apiVersion: networking.k8s.io/v1\n"
+                "kind: Ingress\n"
+                "metadata: {name: canary, annotations: {%scanary: 'true', %s: '%s'}}\n"
+                "spec: {defaultBackend: {service: {name: s%u, port: {number: 80}}}}\n",
+                MODEL_INGRESS_ANNOTATION, MODEL_ANNOTATION_CANARY_STEPS, STEPS, number);
     sim_trace(sim, "user creates a canary of w%u at m%u", number, node->index);
     users_write_service(sim, node, number);
     request_write(sim, node, CORE_CREATE, KEY, text);

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "workloads/http_client.h"
@@ -18,19 +19,18 @@ void contents_check_list(struct sim *sim, const json_t *list, json_t *contents)
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        (void)snprintf(key, sizeof(key), "%s/%s/%s", field_text(item, "metadata.name"),
-                       field_text(item, "metadata.uid"),
-                       field_text(item, "metadata.resourceVersion"));
+        TEXT_FORMAT(key, "%s/%s/%s", field_text(item, "metadata.name"),
+                    field_text(item, "metadata.uid"), field_text(item, "metadata.resourceVersion"));
         const json_t *known = json_object_get(contents, key);
         if (known == NULL)
-            (void)json_object_set(contents, key, item);
+            json_object_set(contents, key, item);
         if (known == NULL || json_equal(known, item))
             continue;
         if (sim->options.trace) {
             (void)json_dumpf(known, stdout, JSON_COMPACT);
-            (void)putchar('\n');
+            putchar('\n');
             (void)json_dumpf(item, stdout, JSON_COMPACT);
-            (void)putchar('\n');
+            putchar('\n');
         }
         sim_break(sim, "invariant 180: %s of a %s has two contents at %s",
                   field_text(item, "metadata.name"), field_text(list, "kind"),
@@ -64,9 +64,8 @@ void contents_check_all(struct sim *sim)
         char target[128];
         if (kind->is_custom || kind->unreplicated)
             continue;
-        (void)snprintf(target, sizeof(target), "/%s/%s/%s%s",
-                       kind->group[0] != '\0' ? "apis" : "api", kind->api_version,
-                       kind->namespaced ? "namespaces/default/" : "", kind->plural);
+        TEXT_FORMAT(target, "/%s/%s/%s%s", kind->group[0] != '\0' ? "apis" : "api",
+                    kind->api_version, kind->namespaced ? "namespaces/default/" : "", kind->plural);
         compare_nodes(sim, target);
     }
 }

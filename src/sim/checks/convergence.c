@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "scenario/apps.h"
 #include "sim_internal.h"
@@ -33,14 +34,13 @@ bool workload_settled(struct core *core, const char *key, char *reason)
     const uint32_t replicas = spec.replicas;
     model_workload_fini(&spec);
     if (has_shared_slot)
-        (void)snprintf(reason, SIM_REASON_BYTES, "%s slot %u has several assignments", key,
-                       last_ordinal);
+        snprintf(reason, SIM_REASON_BYTES, "%s slot %u has several assignments", key, last_ordinal);
     else if (count != replicas)
-        (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u assignments for %u replicas", key,
-                       count, replicas);
+        snprintf(reason, SIM_REASON_BYTES, "%s has %u assignments for %u replicas", key, count,
+                 replicas);
     else if (!all_ready || !all_current)
-        (void)snprintf(reason, SIM_REASON_BYTES, "%s has pods that are %s", key,
-                       !all_ready ? "not Ready" : "outdated");
+        snprintf(reason, SIM_REASON_BYTES, "%s has pods that are %s", key,
+                 !all_ready ? "not Ready" : "outdated");
     else
         return true;
     return false;
@@ -71,10 +71,9 @@ static void count_assignment(struct assignment_count *count,
         return;
     count->count++;
     if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING && count->unsettled++ == 0)
-        (void)snprintf(
-            count->example, sizeof(count->example), "%.*s on %016llx, %s",
-            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
-            (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state));
+        TEXT_FORMAT(count->example, "%.*s on %016llx, %s", (int)assignment->pod_name.size_bytes,
+                    (const char *)assignment->pod_name.data, (unsigned long long)assignment->node,
+                    wire_assignment_state_name(assignment->state));
 }
 
 /* State of a search that matches pods with assignments. */
@@ -94,10 +93,9 @@ static bool find_assignment_without_pod(struct counterpart *search,
         has_pod = search->sim->nodes[i].node_id == assignment->node &&
                   sim_pods_find(&search->sim->nodes[i], assignment->pod_uid) != NULL;
     if (!has_pod)
-        (void)snprintf(
-            search->reason, SIM_REASON_BYTES, "the assignment of %.*s on %016llx has no pod",
-            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
-            (unsigned long long)assignment->node);
+        snprintf(search->reason, SIM_REASON_BYTES, "the assignment of %.*s on %016llx has no pod",
+                 (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+                 (unsigned long long)assignment->node);
     return has_pod;
 }
 
@@ -117,8 +115,8 @@ static void explain_mismatch(struct sim *sim, struct core *core, char *reason)
                     break;
             }
             if (!search.found)
-                (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
-                               pod->uid[0], pod->uid[1], i);
+                snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
+                         pod->uid[0], pod->uid[1], i);
         }
     }
     STORE_ASSIGNMENTS_FOREACH (each, core_store(core))
@@ -167,8 +165,8 @@ static bool members_decided(const struct sim *sim, char *reason)
                 if (!find_undecided(&undecided, member))
                     break;
         if (undecided.node != 0) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
-                           i, (unsigned long long)undecided.node);
+            snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet", i,
+                     (unsigned long long)undecided.node);
             return false;
         }
     }
@@ -190,14 +188,14 @@ bool check_quiet(struct sim *sim, char *reason)
         core_stats(node->core, &stats);
         pods_count += pods_of(node);
         if (any && stats.digest_root != first.digest_root) {
-            (void)snprintf(reason, SIM_REASON_BYTES,
-                           "the state of m%u differs from that of the preceding nodes", i);
+            snprintf(reason, SIM_REASON_BYTES,
+                     "the state of m%u differs from that of the preceding nodes", i);
             return false;
         }
         if (any && stats.members_alive != first.members_alive) {
-            (void)snprintf(reason, SIM_REASON_BYTES,
-                           "m%u sees %u members alive, but another node sees %u", i,
-                           stats.members_alive, first.members_alive);
+            snprintf(reason, SIM_REASON_BYTES,
+                     "m%u sees %u members alive, but another node sees %u", i, stats.members_alive,
+                     first.members_alive);
             return false;
         }
         first = stats;
@@ -219,13 +217,13 @@ bool check_quiet(struct sim *sim, char *reason)
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core))
         count_assignment(&assignments, assignment);
     if (assignments.unsettled > 0) {
-        (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
-                       assignments.unsettled, assignments.example);
+        snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
+                 assignments.unsettled, assignments.example);
         return false;
     }
     if (assignments.count != pods_count) {
-        (void)snprintf(reason, SIM_REASON_BYTES, "there are %zu assignments for %zu pods",
-                       assignments.count, pods_count);
+        snprintf(reason, SIM_REASON_BYTES, "there are %zu assignments for %zu pods",
+                 assignments.count, pods_count);
         explain_mismatch(sim, core, reason);
         return false;
     }

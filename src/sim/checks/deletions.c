@@ -103,7 +103,6 @@ static void create(struct clients *clients, struct sim_node *node, enum name nam
 static bool note_duplicate(void *context, const struct store_object *version, bool lost)
 {
     struct clients *clients = context;
-    (void)lost;
     clients->creations[find(clients, version->uid)].discarded = true;
     return true;
 }
@@ -170,7 +169,6 @@ struct search {
 static bool find_version(void *context, const struct store_object *version, bool lost)
 {
     struct search *search = context;
-    (void)lost;
     search->found = memcmp(version->uid, search->uid, 16) == 0;
     return !search->found;
 }

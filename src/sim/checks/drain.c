@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "service/service.h"
 #include "sim_internal.h"
 
@@ -90,7 +91,7 @@ void check_drains(struct sim *sim)
     if (!sim_await_quiet(sim, "before agents restart in a rollout"))
         return;
     struct sim_drain drain = {.tables = MEM_NEW_ARRAY(struct table, sim->options.nodes)};
-    (void)snprintf(drain.service_name, sizeof(drain.service_name), "s%u", number);
+    TEXT_FORMAT(drain.service_name, "s%u", number);
     sim->drain = &drain;
     sim->loss_ppm = 0;
     for (int i = 0; i < CHANGES && !sim->result->broken; i++)

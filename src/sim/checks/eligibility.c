@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/quantity.h"
@@ -66,7 +67,7 @@ const struct bytes *sim_node_label(const struct sim_node *node, const char *name
 static bool meets_bound(const json_t *expression, struct bytes value)
 {
     char text[32], *end = NULL;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)value.size_bytes, (const char *)value.data);
+    TEXT_FORMAT(text, "%.*s", (int)value.size_bytes, (const char *)value.data);
     const long long number = strtoll(text, &end, 10);
     const long long bound =
         strtoll(json_text(json_array_get(field_at(expression, "values"), 0)), NULL, 10);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "race.h"
 
 #define BUDGET_NAMESPACE "budgeted"
@@ -52,10 +53,10 @@ static void evict_any(struct eviction_race *eviction, struct race_client *client
         return;
     const int name_bytes = (int)assignment->pod_name.size_bytes;
     const char *name = (const char *)assignment->pod_name.data;
-    (void)snprintf(target, sizeof(target),
-                   "/api/v1/namespaces/" BUDGET_NAMESPACE "/pods/%.*s/eviction", name_bytes, name);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(target, "/api/v1/namespaces/" BUDGET_NAMESPACE "/pods/%.*s/eviction", name_bytes,
+                name);
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{\"name\":\"%.*s\"}}",
         name_bytes, name);
     sim_trace(eviction->race.sim, "user evicts %.*s at m%u", name_bytes, name, client->node->index);
@@ -112,16 +113,16 @@ static bool create_workload(struct eviction_race *eviction)
     const unsigned unavailable_max = (unsigned)prng_between(&race->prng, 1, 2);
     const bool has_minimum = prng_below(&race->prng, 2) == 0;
     eviction->available_min = BUDGET_REPLICAS - unavailable_max;
-    (void)snprintf(workload, sizeof(workload),
-                   "{apiVersion: apps/v1, kind: Deployment, metadata: {name: e}, spec: {replicas: "
-                   "%d, selector: {matchLabels: {app: e}}, template: {metadata: {labels: {app: "
-                   "e}}, spec: {containers: [{name: c, image: i}]}}}}",
-                   BUDGET_REPLICAS);
-    (void)snprintf(budget, sizeof(budget),
-                   "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: e}, spec: "
-                   "{%s: %u, selector: {matchLabels: {app: e}}}}",
-                   has_minimum ? "minAvailable" : "maxUnavailable",
-                   has_minimum ? eviction->available_min : unavailable_max);
+    TEXT_FORMAT(workload,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: e}, spec: {replicas: "
+                "%d, selector: {matchLabels: {app: e}}, template: {metadata: {labels: {app: "
+                "e}}, spec: {containers: [{name: c, image: i}]}}}}",
+                BUDGET_REPLICAS);
+    TEXT_FORMAT(budget,
+                "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: e}, spec: "
+                "{%s: %u, selector: {matchLabels: {app: e}}}}",
+                has_minimum ? "minAvailable" : "maxUnavailable",
+                has_minimum ? eviction->available_min : unavailable_max);
     if (!race_apply(race, BUDGET_WORKLOAD, workload) ||
         !race_apply(race, "poddisruptionbudgets.policy/" BUDGET_NAMESPACE "/e", budget) ||
         (object = core_get(race->sim->nodes[0].core, BUDGET_WORKLOAD)) == NULL)

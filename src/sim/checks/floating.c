@@ -7,6 +7,7 @@
 #include "shoal/floating.h"
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "sim_internal.h"
 
 /* The check partitions the cluster twice, so it runs for one in SEEDS_CHECKED seeds. */
@@ -53,7 +54,7 @@ static void act_as_agent(const struct trial *trial, struct sim_node *node)
 static uint32_t floating_ip_of(const struct services *services, uint32_t number)
 {
     char name[16];
-    (void)snprintf(name, sizeof(name), "f%u", number);
+    TEXT_FORMAT(name, "f%u", number);
     const struct service *service =
         services_find(services, floating_services[number].namespace_name, name);
     return service != NULL ? service->floating_ip : 0;
@@ -105,8 +106,7 @@ static bool find_holders(struct trial *trial)
         trial->holders[number] = holder;
         if (count == 1 && has_link(holder) && holder != trial->draining)
             continue;
-        (void)snprintf(trial->reason, sizeof(trial->reason), "Service f%u has %u holders, last m%u",
-                       number, count, holder);
+        TEXT_FORMAT(trial->reason, "Service f%u has %u holders, last m%u", number, count, holder);
         return false;
     }
     return true;
@@ -129,8 +129,7 @@ static bool await_holders(struct trial *trial, const struct trial *before, const
             const uint32_t old = before->holders[number];
             done =
                 trial->holders[number] == old || old == trial->isolated || old == trial->draining;
-            (void)snprintf(trial->reason, sizeof(trial->reason), "Service f%u has left m%u", number,
-                           old);
+            TEXT_FORMAT(trial->reason, "Service f%u has left m%u", number, old);
         }
         if (done)
             return true;
@@ -151,10 +150,9 @@ static void create_services(struct sim *sim)
                             "{apiVersion: shoal.dev/v1, kind: AddressPool, metadata: {name: lan}, "
                             "spec: {addresses: [172.16.0.200-172.16.0.205]}}"});
     for (uint32_t number = 0; number < SERVICES_COUNT; number++) {
-        (void)snprintf(key, sizeof(key), "services/%s/f%u",
-                       floating_services[number].namespace_name, number);
-        (void)snprintf(
-            manifest, sizeof(manifest),
+        TEXT_FORMAT(key, "services/%s/f%u", floating_services[number].namespace_name, number);
+        TEXT_FORMAT(
+            manifest,
             "{apiVersion: v1, kind: Service, metadata: {name: f%u, namespace: "
             "%s, annotations: {shoal.dev/floating-address: 172.16.0.%u, "
             "metallb.io/allow-shared-ip: '%s'}}, spec: {type: LoadBalancer, ports: [{port: %u}]}}",

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "race.h"
@@ -147,20 +148,20 @@ static bool create_pending(struct identity_check *check)
     const char *const *kind = kinds[prng_below(&check->race.prng, 2)];
     struct sim *sim = check->race.sim;
     char key[64], text[640];
-    (void)snprintf(key, sizeof(key), "%s/" IDENTITY_NAMESPACE "/p", kind[1]);
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: %s, metadata: {name: p, annotations: "
-                   "{shoal.dev/rebalance: never}}, spec: {selector: "
-                   "{matchLabels: {app: p}}, template: {metadata: {labels: {app: p}}, spec: "
-                   "{affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "
-                   "[{topologyKey: zone, labelSelector: {matchLabels: {app: anchor}}}]}}, "
-                   "containers: [{name: c, image: i}]}}}}",
-                   kind[0]);
+    TEXT_FORMAT(key, "%s/" IDENTITY_NAMESPACE "/p", kind[1]);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: %s, metadata: {name: p, annotations: "
+                "{shoal.dev/rebalance: never}}, spec: {selector: "
+                "{matchLabels: {app: p}}, template: {metadata: {labels: {app: p}}, spec: "
+                "{affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "
+                "[{topologyKey: zone, labelSelector: {matchLabels: {app: anchor}}}]}}, "
+                "containers: [{name: c, image: i}]}}}}",
+                kind[0]);
     json_t *pod = race_apply(&check->race, key, text)
                       ? await_one_pod(check, &sim->nodes[0], "Pending")
                       : NULL;
-    (void)snprintf(check->name, sizeof(check->name), "%s", field_text(pod, "metadata.name"));
-    (void)snprintf(check->uid_text, sizeof(check->uid_text), "%s", field_text(pod, "metadata.uid"));
+    TEXT_COPY(check->name, field_text(pod, "metadata.name"));
+    TEXT_COPY(check->uid_text, field_text(pod, "metadata.uid"));
     json_decref(pod);
     return model_uid_parse(check->uid_text, check->uid);
 }
@@ -171,7 +172,7 @@ static bool label_pending(struct identity_check *check)
     char target[sizeof(IDENTITY_PODS "/") + sizeof(check->name)];
     const uint64_t give_up_ms = sim->now_ms + PROGRESS_MS_MAX;
     json_t *pod = NULL;
-    (void)snprintf(target, sizeof(target), IDENTITY_PODS "/%s", check->name);
+    TEXT_FORMAT(target, IDENTITY_PODS "/%s", check->name);
     while (pod == NULL && sim_run_until(sim, sim->now_ms + STEP_MS)) {
         pod = call_api(
             sim, &sim->nodes[0],
@@ -190,11 +191,11 @@ static bool label_pending(struct identity_check *check)
 static void create_anchor(struct sim *sim, struct sim_node *node)
 {
     char key[64], manifest[256];
-    (void)snprintf(key, sizeof(key), "pods/" IDENTITY_NAMESPACE "/a%u", node->index);
-    (void)snprintf(manifest, sizeof(manifest),
-                   "{apiVersion: v1, kind: Pod, metadata: {name: a%u, labels: {app: anchor}}, "
-                   "spec: {containers: [{name: c, image: i}]}}",
-                   node->index);
+    TEXT_FORMAT(key, "pods/" IDENTITY_NAMESPACE "/a%u", node->index);
+    TEXT_FORMAT(manifest,
+                "{apiVersion: v1, kind: Pod, metadata: {name: a%u, labels: {app: anchor}}, "
+                "spec: {containers: [{name: c, image: i}]}}",
+                node->index);
     request_write(sim, node, CORE_APPLY, key, manifest);
 }
 

@@ -59,7 +59,7 @@ static void see(struct sim *sim, const char *how, const json_t *pod)
     if (json_object_get(phases->exempt, uid) == NULL && !may_follow(known, pod))
         sim_break(sim, "invariant 182: %s from m%u shows pod %s as \"%s\" after \"%s\"", how,
                   phases->informer.node->index, field_text(pod, "metadata.name"), phase, known);
-    (void)json_object_set_new(phases->seen, uid, json_string(phase));
+    json_object_set_new(phases->seen, uid, json_string(phase));
 }
 
 static void see_event(struct informer *informer, const struct informer_event *event)
@@ -111,7 +111,7 @@ void phases_tick(struct sim *sim)
 static void exempt(struct sim_phases *phases, const uint8_t uid[static 16])
 {
     char text[MODEL_UID_TEXT_BYTES];
-    (void)json_object_set_new(phases->exempt, model_uid_format(uid, text), json_true());
+    json_object_set_new(phases->exempt, model_uid_format(uid, text), json_true());
 }
 
 void phases_agent_killed(struct sim *sim, struct sim_node *node)
@@ -122,7 +122,7 @@ void phases_agent_killed(struct sim *sim, struct sim_node *node)
     /* The next agent learns about other nodes' pods again, possibly from a peer that lags. */
     if (node == phases->informer.node) {
         informer_reset(&phases->informer);
-        (void)json_object_clear(phases->seen);
+        json_object_clear(phases->seen);
     }
     for (struct sim_pod *pod = sim_pods_first(node);
          pod != NULL && node->persisted_sequence < node->requested_sequence;

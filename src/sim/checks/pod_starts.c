@@ -21,7 +21,7 @@ static void check_eligible(struct sim *sim, struct sim_node *node,
         sim_break(sim, "invariant 12: m%u starts %.*s in slot %u despite %s", node->index,
                   (int)pod->pod_name.size_bytes, (const char *)pod->pod_name.data,
                   pod->slot.ordinal, obstacle);
-    (void)json_object_setn_new_nocheck(node->started, uid, sizeof(pod->pod_uid), json_true());
+    json_object_setn_new_nocheck(node->started, uid, sizeof(pod->pod_uid), json_true());
 }
 
 void check_pod_started(struct sim *sim, struct sim_node *node,

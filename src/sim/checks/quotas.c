@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "race.h"
 #include "shoal/coordinator.h"
 
@@ -27,22 +28,22 @@ static void create_pod(struct quota_race *quota, struct race_client *client)
     if (prng_below(&quota->race.prng, 2) == 0) {
         request.method = "POST";
         request.content_type = SIM_YAML;
-        (void)snprintf(target, sizeof(target), "/api/v1/namespaces/" QUOTA_NAMESPACE "/pods");
-        (void)snprintf(manifest, sizeof(manifest),
-                       "{apiVersion: v1, kind: Pod, metadata: {name: q%u}, spec: {containers: "
-                       "[{name: c, image: i}]}}",
-                       number);
+        TEXT_FORMAT(target, "/api/v1/namespaces/" QUOTA_NAMESPACE "/pods");
+        TEXT_FORMAT(manifest,
+                    "{apiVersion: v1, kind: Pod, metadata: {name: q%u}, spec: {containers: "
+                    "[{name: c, image: i}]}}",
+                    number);
     } else {
         request.method = "PATCH";
         request.content_type = SIM_APPLY;
-        (void)snprintf(
-            target, sizeof(target),
-            "/apis/apps/v1/namespaces/" QUOTA_NAMESPACE "/deployments/q%u" SIM_APPLY_QUERY, number);
-        (void)snprintf(manifest, sizeof(manifest),
-                       "{apiVersion: apps/v1, kind: Deployment, metadata: {name: q%u}, spec: "
-                       "{selector: {matchLabels: {app: q%u}}, template: {metadata: {labels: {app: "
-                       "q%u}}, spec: {containers: [{name: c, image: i}]}}}}",
-                       number, number, number);
+        TEXT_FORMAT(target,
+                    "/apis/apps/v1/namespaces/" QUOTA_NAMESPACE "/deployments/q%u" SIM_APPLY_QUERY,
+                    number);
+        TEXT_FORMAT(manifest,
+                    "{apiVersion: apps/v1, kind: Deployment, metadata: {name: q%u}, spec: "
+                    "{selector: {matchLabels: {app: q%u}}, template: {metadata: {labels: {app: "
+                    "q%u}}, spec: {containers: [{name: c, image: i}]}}}}",
+                    number, number, number);
     }
     sim_trace(quota->race.sim, "user creates q%u at m%u by %s", number, client->node->index,
               request.method);
@@ -92,8 +93,8 @@ static bool run_quota_round(struct quota_race *quota)
     struct sim *sim = race->sim;
     const unsigned hard = count_used(sim) + (unsigned)prng_between(&race->prng, 1, GROWTH_MAX);
     char manifest[128];
-    (void)snprintf(
-        manifest, sizeof(manifest),
+    TEXT_FORMAT(
+        manifest,
         "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {pods: %u}}}",
         hard);
     if (!race_apply(race, "resourcequotas/" QUOTA_NAMESPACE "/q", manifest))

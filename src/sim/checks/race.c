@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 
 /* A race runs for one in this many seeds. */
 #define SEEDS_CHECKED 2
@@ -161,16 +162,16 @@ bool race_begin(struct race *race)
         return false;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         end_race_fault(sim, &sim->nodes[i]);
-    (void)snprintf(key, sizeof(key), "namespaces//%s", race->namespace_name);
-    (void)snprintf(manifest, sizeof(manifest),
-                   "{apiVersion: v1, kind: Namespace, metadata: {name: %s}}", race->namespace_name);
+    TEXT_FORMAT(key, "namespaces//%s", race->namespace_name);
+    TEXT_FORMAT(manifest, "{apiVersion: v1, kind: Namespace, metadata: {name: %s}}",
+                race->namespace_name);
     return race_apply(race, key, manifest);
 }
 
 void race_end(struct race *race)
 {
     char key[64];
-    (void)snprintf(key, sizeof(key), "namespaces//%s", race->namespace_name);
+    TEXT_FORMAT(key, "namespaces//%s", race->namespace_name);
     request_delete(race->sim, &race->sim->nodes[0], key);
     (void)sim_await_quiet(race->sim, "after a namespace was deleted");
 }

@@ -79,15 +79,15 @@ static void compare_placements(struct sim *sim, const struct placements *before,
         if (was_dead
                 ? node == dead || node == 0
                 : node != before->items[i].node && !was_spread(before, &after, &before->items[i]))
-            (void)snprintf(reason, SIM_REASON_BYTES, "slot %u was on %016llx and is on %016llx",
-                           before->items[i].ordinal, (unsigned long long)before->items[i].node,
-                           (unsigned long long)node);
+            snprintf(reason, SIM_REASON_BYTES, "slot %u was on %016llx and is on %016llx",
+                     before->items[i].ordinal, (unsigned long long)before->items[i].node,
+                     (unsigned long long)node);
     }
     /* The dead node's assignment stays visible until this node also considers it dead. */
     for (size_t i = 0; i < after.count && dead != 0 && reason[0] == '\0'; i++)
         if (after.items[i].node == dead)
-            (void)snprintf(reason, SIM_REASON_BYTES, "slot %u is still on %016llx",
-                           after.items[i].ordinal, (unsigned long long)dead);
+            snprintf(reason, SIM_REASON_BYTES, "slot %u is still on %016llx",
+                     after.items[i].ordinal, (unsigned long long)dead);
     mem_free(after.items);
 }
 

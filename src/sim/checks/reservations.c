@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/object/volume.h"
 #include "sim_internal.h"
 
@@ -28,13 +29,12 @@ static void create_static_volumes(struct sim *sim, struct prng *prng)
                   "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: now}, "
                   "provisioner: kubernetes.io/no-provisioner}");
     for (unsigned i = 0; i < STATIC_COUNT; i++) {
-        (void)snprintf(key, sizeof(key), "persistentvolumes//static-%u", i);
-        (void)snprintf(
-            text, sizeof(text),
-            "{apiVersion: v1, kind: PersistentVolume, metadata: {name: static-%u}, spec: "
-            "{storageClassName: now, accessModes: [ReadWriteOnce], capacity: {storage: "
-            "1Gi}, hostPath: {path: /data}}}",
-            i);
+        TEXT_FORMAT(key, "persistentvolumes//static-%u", i);
+        TEXT_FORMAT(text,
+                    "{apiVersion: v1, kind: PersistentVolume, metadata: {name: static-%u}, spec: "
+                    "{storageClassName: now, accessModes: [ReadWriteOnce], capacity: {storage: "
+                    "1Gi}, hostPath: {path: /data}}}",
+                    i);
         create_object(sim, prng, key, text);
     }
 }
@@ -43,12 +43,12 @@ static void create_rivals(struct sim *sim, struct prng *prng)
 {
     char key[64], text[512];
     for (unsigned i = 0; i < RIVALS_COUNT; i++) {
-        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/rival-%u", i);
-        (void)snprintf(text, sizeof(text),
-                       "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: rival-%u}, "
-                       "spec: {storageClassName: now, accessModes: [ReadWriteOnce], resources: "
-                       "{requests: {storage: 1Gi}}}}",
-                       i);
+        TEXT_FORMAT(key, "persistentvolumeclaims/default/rival-%u", i);
+        TEXT_FORMAT(text,
+                    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: rival-%u}, "
+                    "spec: {storageClassName: now, accessModes: [ReadWriteOnce], resources: "
+                    "{requests: {storage: 1Gi}}}}",
+                    i);
         create_object(sim, prng, key, text);
     }
 }
@@ -89,7 +89,7 @@ static bool are_rivals_settled(struct sim *sim)
         CORE_OBJECTS_FOREACH (object, core, "persistentvolumes//static-")
             rivalry.volumes_count++;
         for (unsigned rival = 0; rival < RIVALS_COUNT; rival++) {
-            (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/rival-%u", rival);
+            TEXT_FORMAT(key, "persistentvolumeclaims/default/rival-%u", rival);
             note_rival(&rivalry, core, key);
         }
         settled = settled && (rivalry.reserved_count == rivalry.volumes_count ||

@@ -39,10 +39,10 @@ static char *next_body(struct sim *sim, uint32_t number, uint32_t replicas)
     char *plain = users_body(sim, number, replicas, NULL);
     char *body = NULL;
     json_t *json = json_loads(plain, 0, NULL);
-    (void)json_object_set_new(json_object_get(json, "metadata"), "annotations",
-                              json_pack("{s:s}", MODEL_ANNOTATION_UNDO, "true"));
-    (void)json_object_set_new(json_object_get(json, "spec"), "progressDeadlineSeconds",
-                              json_integer(DEADLINE_SECONDS));
+    json_object_set_new(json_object_get(json, "metadata"), "annotations",
+                        json_pack("{s:s}", MODEL_ANNOTATION_UNDO, "true"));
+    json_object_set_new(json_object_get(json, "spec"), "progressDeadlineSeconds",
+                        json_integer(DEADLINE_SECONDS));
     (void)model_canonicalize(json, &body, &size_bytes, &error);
     json_decref(json);
     mem_free(plain);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "race.h"
 
 #define SHRINK_NAMESPACE "shrinking"
@@ -94,9 +95,9 @@ static bool scale_until_done(struct race *race, struct race_client *client)
     }
     if (is_written || client->node->core == NULL)
         return false;
-    (void)snprintf(target, sizeof(target), "/%s/namespaces/" SHRINK_NAMESPACE "/%.*s/s/scale",
-                   shrinking_kinds[shrink->kind].path, (int)strcspn(prefix, "."), prefix);
-    (void)snprintf(body, sizeof(body), "{\"spec\":{\"replicas\":%u}}", shrink->target_count);
+    TEXT_FORMAT(target, "/%s/namespaces/" SHRINK_NAMESPACE "/%.*s/s/scale",
+                shrinking_kinds[shrink->kind].path, (int)strcspn(prefix, "."), prefix);
+    TEXT_FORMAT(body, "{\"spec\":{\"replicas\":%u}}", shrink->target_count);
     sim_trace(race->sim, "user scales to %u at m%u", shrink->target_count, client->node->index);
     sim_http_send(race->sim, &client->http, client->node,
                   &(struct sim_http_request){.method = "PATCH",
@@ -131,14 +132,13 @@ static bool scale_up(struct shrink_race *shrink)
     struct sim *sim = shrink->race.sim;
     const struct store_object *object = NULL;
     char key[80], manifest[400];
-    (void)snprintf(key, sizeof(key), "%s/" SHRINK_NAMESPACE "/s",
-                   shrinking_kinds[shrink->kind].prefix);
-    (void)snprintf(manifest, sizeof(manifest),
-                   "{apiVersion: %s, kind: %s, metadata: {name: s, annotations: "
-                   "{shoal.dev/rebalance: never}}, spec: {replicas: %d, selector: %s, template: "
-                   "{metadata: {labels: {app: s}}, spec: {containers: [{name: c, image: i}]}}}}",
-                   shrinking_kinds[shrink->kind].version, shrinking_kinds[shrink->kind].kind,
-                   SHRINK_REPLICAS, shrinking_kinds[shrink->kind].selector);
+    TEXT_FORMAT(key, "%s/" SHRINK_NAMESPACE "/s", shrinking_kinds[shrink->kind].prefix);
+    TEXT_FORMAT(manifest,
+                "{apiVersion: %s, kind: %s, metadata: {name: s, annotations: "
+                "{shoal.dev/rebalance: never}}, spec: {replicas: %d, selector: %s, template: "
+                "{metadata: {labels: {app: s}}, spec: {containers: [{name: c, image: i}]}}}}",
+                shrinking_kinds[shrink->kind].version, shrinking_kinds[shrink->kind].kind,
+                SHRINK_REPLICAS, shrinking_kinds[shrink->kind].selector);
     if (!race_apply(&shrink->race, key, manifest) ||
         (object = core_get(sim->nodes[0].core, key)) == NULL)
         return false;

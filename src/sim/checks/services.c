@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "service/service.h"
 #include "sim_internal.h"
 
@@ -19,27 +20,26 @@ static void apply(struct sim *sim, struct sim_node *node, const char *key, const
 static void write_slice(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], body[512];
-    (void)snprintf(key, sizeof(key), "endpointslices.discovery.k8s.io/default/e%u", number);
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"addressType\":\"IPv4\",\"apiVersion\":\"discovery.k8s.io/v1\",\"endpoints\":[{"
-        "\"addresses\":[\"192.0.2.%u\"]}],\"kind\":\"EndpointSlice\",\"metadata\":{"
-        "\"labels\":{\"kubernetes.io/service-name\":\"s%u\"},\"name\":\"e%u\","
-        "\"namespace\":\"default\"},\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]}",
-        1 + number % 250, number, number);
+    TEXT_FORMAT(key, "endpointslices.discovery.k8s.io/default/e%u", number);
+    TEXT_FORMAT(body,
+                "{\"addressType\":\"IPv4\",\"apiVersion\":\"discovery.k8s.io/v1\",\"endpoints\":[{"
+                "\"addresses\":[\"192.0.2.%u\"]}],\"kind\":\"EndpointSlice\",\"metadata\":{"
+                "\"labels\":{\"kubernetes.io/service-name\":\"s%u\"},\"name\":\"e%u\","
+                "\"namespace\":\"default\"},\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]}",
+                1 + number % 250, number, number);
     apply(sim, node, key, body);
 }
 
 void users_write_service(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], body[512];
-    (void)snprintf(key, sizeof(key), "services/default/s%u", number);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s%u\","
-                   "\"namespace\":\"default\"},\"spec\":{\"clusterIP\":\"10.96.1.1\",\"ports\":[{"
-                   "\"nodePort\":30080,\"port\":80,\"protocol\":\"TCP\",\"targetPort\":8080}],"
-                   "\"selector\":{\"app\":\"w%u\"},\"type\":\"NodePort\"}}",
-                   number, number);
+    TEXT_FORMAT(key, "services/default/s%u", number);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s%u\","
+                "\"namespace\":\"default\"},\"spec\":{\"clusterIP\":\"10.96.1.1\",\"ports\":[{"
+                "\"nodePort\":30080,\"port\":80,\"protocol\":\"TCP\",\"targetPort\":8080}],"
+                "\"selector\":{\"app\":\"w%u\"},\"type\":\"NodePort\"}}",
+                number, number);
     apply(sim, node, key, body);
     if (number % 2 == 0)
         write_slice(sim, node, number);

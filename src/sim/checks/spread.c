@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "eligibility.h"
 
 static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[static 16])
@@ -58,8 +59,7 @@ uint32_t check_spread_begin(struct sim *sim)
     uint32_t replicas = (uint32_t)prng_between(&sim->prng, 2, 8);
     await_disks(sim);
     sim->workloads_count++;
-    (void)snprintf(sim->workloads[number].key, sizeof(sim->workloads[number].key),
-                   "deployments.apps/default/w%u", number);
+    TEXT_FORMAT(sim->workloads[number].key, "deployments.apps/default/w%u", number);
     char *body = users_body(sim, number, replicas, NULL);
     users_put(sim, number, body, replicas);
     mem_free(body);

@@ -52,8 +52,6 @@ static void note_prepared(const struct sim_forecast *forecast, const struct wire
 static void note_takeover(void *context, const struct wire_assignment *pod, struct bytes body,
                           uint32_t rank)
 {
-    (void)body;
-    (void)rank;
     note_prepared(context, &pod->slot);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "sim_internal.h"
 
 #define DEPLOYMENT_KEY "deployments.apps/default/t"
@@ -32,9 +33,9 @@ static struct pod_count count_pods_of(const struct sim_node *node, const char *k
             pod_count.ready_count += assignment->ready;
             pod_count.node = assignment->node;
             memcpy(pod_count.pod_uid, assignment->pod_uid, sizeof(pod_count.pod_uid));
-            (void)snprintf(pod_count.pod_key, sizeof(pod_count.pod_key), "pods/default/%.*s",
-                           (int)assignment->pod_name.size_bytes,
-                           (const char *)assignment->pod_name.data);
+            TEXT_FORMAT(pod_count.pod_key, "pods/default/%.*s",
+                        (int)assignment->pod_name.size_bytes,
+                        (const char *)assignment->pod_name.data);
         }
     return pod_count;
 }
@@ -120,13 +121,12 @@ static void check_toleration(struct sim *sim)
     static const char *const tolerations[] = {"key: node.kubernetes.io/unreachable",
                                               "key: node.kubernetes.io/not-ready", "key: ''"};
     char text[512];
-    (void)snprintf(
-        text, sizeof(text),
-        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: t}, spec: {selector: "
-        "{matchLabels: {a: t}}, template: {metadata: {labels: {a: t}}, spec: {"
-        "tolerations: [{%s, operator: Exists, effect: NoExecute, tolerationSeconds: %d}], "
-        "containers: [{name: c, image: 'i:0'}]}}}}",
-        tolerations[sim->options.seed % 3], TOLERATED_MS / 1000);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: t}, spec: {selector: "
+                "{matchLabels: {a: t}}, template: {metadata: {labels: {a: t}}, spec: {"
+                "tolerations: [{%s, operator: Exists, effect: NoExecute, tolerationSeconds: %d}], "
+                "containers: [{name: c, image: 'i:0'}]}}}}",
+                tolerations[sim->options.seed % 3], TOLERATED_MS / 1000);
     request_write(sim, &sim->nodes[0], CORE_CREATE, DEPLOYMENT_KEY, text);
     pass(sim, SLACK_MS);
     struct subject subject = subject_of(sim, DEPLOYMENT_KEY);
@@ -149,7 +149,7 @@ static void check_running_pod(struct sim *sim)
 {
     char key[64];
     uint32_t number = once_create(sim, &sim->nodes[0], false);
-    (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
+    TEXT_FORMAT(key, "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
     /* An isolated node must not mark the Pods of other nodes as failed. */
@@ -176,7 +176,7 @@ static void check_finished_pod(struct sim *sim)
 {
     char key[64];
     uint32_t number = once_create(sim, &sim->nodes[0], true);
-    (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
+    TEXT_FORMAT(key, "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {

@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "contents.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -85,7 +86,7 @@ static const struct history *update_history(struct sim *sim, const struct sim_no
 {
     struct history *history = &sim->watches->histories[node->index][number];
     char key[64];
-    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
+    TEXT_FORMAT(key, KEY_PREFIX "%u", number);
     const struct store_object *object = core_get(node->core, key);
     bool exists = object != NULL;
     if (!exists || memcmp(history->uid, object->uid, sizeof(object->uid)) != 0)
@@ -186,7 +187,7 @@ static const char *find_fault(const struct informer *informer, const struct info
 static void print_object(const json_t *object)
 {
     (void)json_dumpf(object, stdout, JSON_COMPACT);
-    (void)putchar('\n');
+    putchar('\n');
 }
 
 static void check_event(struct informer *informer, const struct informer_event *event)
@@ -225,11 +226,11 @@ static void write_config_map(struct sim *sim, unsigned number)
     const bool deletes = prng_below(&watches->prng, 5) == 0;
     const uint32_t serial = ++watches->serial;
     char key[64], manifest[256];
-    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
-    (void)snprintf(manifest, sizeof(manifest),
-                   "{apiVersion: v1, kind: ConfigMap, metadata: {name: watched-%u, labels: {%s: "
-                   "'true'}}, data: {serial: '%u'}}",
-                   number, is_selected(serial) ? "selected" : "other", serial);
+    TEXT_FORMAT(key, KEY_PREFIX "%u", number);
+    TEXT_FORMAT(manifest,
+                "{apiVersion: v1, kind: ConfigMap, metadata: {name: watched-%u, labels: {%s: "
+                "'true'}}, data: {serial: '%u'}}",
+                number, is_selected(serial) ? "selected" : "other", serial);
     if (deletes)
         request_delete(sim, node, key);
     else
@@ -286,7 +287,7 @@ void watchers_start(struct sim *sim)
                                       .node = pick_node(sim),
                                       .on_event = check_event,
                                       .on_page = check_page};
-        (void)snprintf(informer->name, sizeof(informer->name), "informer-%zu", i);
+        TEXT_FORMAT(informer->name, "informer-%zu", i);
     }
     schedule_tick(sim);
 }
@@ -318,8 +319,7 @@ static bool has_same_objects(json_t *some, const json_t *others, char *reason)
         const json_t *other = json_object_get(others, name);
         const char *path = other != NULL ? find_difference(object, other) : "existence";
         if (path != NULL) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "differs from a list in the %s of %s", path,
-                           name);
+            snprintf(reason, SIM_REASON_BYTES, "differs from a list in the %s of %s", path, name);
             return false;
         }
     }
@@ -331,9 +331,8 @@ static bool is_current(struct sim *sim, struct informer *informer, char *reason)
 {
     struct sim_http http = {.on_done = NULL};
     char target[128];
-    (void)snprintf(reason, SIM_REASON_BYTES, "is not watching");
-    (void)snprintf(target, sizeof(target), "%s?labelSelector=%s", informer->path,
-                   informer->selector);
+    snprintf(reason, SIM_REASON_BYTES, "is not watching");
+    TEXT_FORMAT(target, "%s?labelSelector=%s", informer->path, informer->selector);
     sim_http_send(sim, &http, informer->node,
                   &(struct sim_http_request){.method = "GET", .target = target});
     (void)sim_run_until(sim, sim->now_ms + TICK_MS);

@@ -30,7 +30,7 @@ static const int64_t errors_ms[] = {
 
 static const char *key_of(const char *name, char key[static 64])
 {
-    (void)snprintf(key, 64, "configmaps/default/clock-%s", name);
+    snprintf(key, 64, "configmaps/default/clock-%s", name);
     return key;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 
@@ -25,7 +26,6 @@ static void generate_key(struct buf *key)
 static int describe_key(const char *key, struct buf *jwk, struct buf *thumbprint,
                         struct error *error)
 {
-    (void)error;
     buf_printf(jwk, "{\"x\":\"%s\"}", key);
     buf_append_text(thumbprint, THUMBPRINT);
     return 0;
@@ -33,7 +33,6 @@ static int describe_key(const char *key, struct buf *jwk, struct buf *thumbprint
 
 static int sign(const char *key, struct bytes data, struct buf *signature, struct error *error)
 {
-    (void)data, (void)error;
     buf_append_text(signature, key);
     return 0;
 }
@@ -41,7 +40,6 @@ static int sign(const char *key, struct bytes data, struct buf *signature, struc
 static int create_csr(const char *key, const char *const *hosts, size_t hosts_count,
                       struct buf *der, struct error *error)
 {
-    (void)error;
     buf_printf(der, "%s ,", key);
     for (size_t i = 0; i < hosts_count; i++)
         buf_printf(der, "%s,", hosts[i]);
@@ -61,7 +59,7 @@ static bool covers(const char *chain, const char *const *hosts, size_t hosts_cou
 {
     char entry[300];
     for (size_t i = 0; i < hosts_count; i++) {
-        (void)snprintf(entry, sizeof(entry), ",%s,", hosts[i]);
+        TEXT_FORMAT(entry, ",%s,", hosts[i]);
         if (strstr(chain, entry) == NULL)
             return false;
     }
@@ -101,7 +99,7 @@ static bool has_status(const json_t *resource, const char *status)
 
 static void set_status(json_t *resource, const char *status)
 {
-    (void)json_object_set_new(resource, "status", json_string(status));
+    json_object_set_new(resource, "status", json_string(status));
 }
 
 static void decode_base64url(const char *text, struct buf *data)
@@ -115,7 +113,6 @@ static void decode_base64url(const char *text, struct buf *data)
 
 static json_t *serve_directory(struct request *request)
 {
-    (void)request;
     return json_pack("{s:s, s:s, s:s}", "newNonce", ORIGIN "directory", "newAccount",
                      ORIGIN "account", "newOrder", ORIGIN "new-order");
 }
@@ -149,12 +146,12 @@ static json_t *serve_new_order(struct request *request)
     } else {
         json_t *urls = json_array();
         for (size_t i = 0; i < json_array_size(names); i++)
-            (void)json_array_append_new(urls, url_of("authorization", index, i));
-        (void)json_array_append_new(orders, json_pack("{s:s, s:O, s:o, s:o, s:o, s:{}}", "status",
-                                                      "pending", "identifiers", names,
-                                                      "authorizations", urls, "finalize",
-                                                      url_of("finalize", index, 0), "certificate",
-                                                      url_of("certificate", index, 0), "results"));
+            json_array_append_new(urls, url_of("authorization", index, i));
+        json_array_append_new(orders,
+                              json_pack("{s:s, s:O, s:o, s:o, s:o, s:{}}", "status", "pending",
+                                        "identifiers", names, "authorizations", urls, "finalize",
+                                        url_of("finalize", index, 0), "certificate",
+                                        url_of("certificate", index, 0), "results"));
     }
     buf_printf(&request->response->location, ORIGIN "order/%zu/0", index);
     return json_incref(json_array_get(orders, index));
@@ -190,7 +187,7 @@ static json_t *serve_authorization(struct request *request)
     static const char *const types[] = {"dns", "http"};
     json_t *challenges = json_array();
     for (size_t i = 0; i < (host[0] == '*' ? 1u : 2u); i++)
-        (void)json_array_append_new(
+        json_array_append_new(
             challenges, json_pack("{s:o, s:s, s:o, s:o, s:{s:s}}", "type",
                                   json_sprintf("%s-01", types[i]), "status", status, "url",
                                   url_of(i == 0 ? "dns-challenge" : "challenge",
@@ -203,8 +200,8 @@ static json_t *serve_authorization(struct request *request)
 static json_t *end_validation(struct request *request, bool is_valid)
 {
     json_t *results = json_object_get(request->order, "results");
-    (void)json_object_set_new(results, field_text(identifier_of(request), "value"),
-                              json_string(is_valid ? "valid" : "invalid"));
+    json_object_set_new(results, field_text(identifier_of(request), "value"),
+                        json_string(is_valid ? "valid" : "invalid"));
     if (!is_valid)
         set_status(request->order, "invalid");
     else if (json_object_size(results) == json_array_size(field_at(request->order, "identifiers")))
@@ -243,10 +240,9 @@ static json_t *serve_finalize(struct request *request)
     if (!has_status(request->order, "ready"))
         return NULL;
     decode_base64url(field_text(request->payload, "csr"), &csr);
-    (void)json_object_set_new(request->order, "chain",
-                              json_sprintf("%" PRIu64 " %" PRIu64 " %s", server->now_wall_ms,
-                                           server->now_wall_ms + server->lifetime_ms,
-                                           buf_text(&csr)));
+    json_object_set_new(request->order, "chain",
+                        json_sprintf("%" PRIu64 " %" PRIu64 " %s", server->now_wall_ms,
+                                     server->now_wall_ms + server->lifetime_ms, buf_text(&csr)));
     set_status(request->order, "valid");
     buf_fini(&csr);
     return json_incref(request->order);
@@ -293,7 +289,6 @@ static int send_request(void *context, const char *url, const char *body,
                               .response = response,
                               .payload = json_loads(buf_text(&payload), 0, NULL)};
     json_t *content = serve(&request, url + strlen(ORIGIN));
-    (void)error;
     response->status = content != NULL ? 200 : 400;
     buf_append_text(&response->replay_nonce, "nonce");
     if (json_is_string(content))
@@ -317,11 +312,10 @@ static int change_zone(void *context, const json_t *provider, const struct acme_
 {
     json_t *zone = ((struct acme_server *)context)->zone;
     json_auto_t *key = json_sprintf("%s %s", record->name, record->key_authorization);
-    (void)provider, (void)error;
     if (record->adds)
-        (void)json_object_set_new(zone, json_text(key), json_true());
+        json_object_set_new(zone, json_text(key), json_true());
     else
-        (void)json_object_del(zone, json_text(key));
+        json_object_del(zone, json_text(key));
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "api/host/keys.h"
 #include "api/host/node.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "connections.h"
 
 /* The API reads the clock between units of work. On a slow CPU, this many units cost as much as one
@@ -119,45 +120,38 @@ static int peer_open(void *context, uint64_t node, const struct api_peer_callbac
 
 static int peer_write(void *context, void *peer, struct bytes data, struct error *error)
 {
-    (void)context, (void)error;
     sim_connection_write(peer, data);
     return 0;
 }
 
 static bool peer_is_writable(void *context, void *peer)
 {
-    (void)context, (void)peer;
     return true;
 }
 
 static void peer_pause(void *context, void *peer, bool paused)
 {
-    (void)context;
     sim_connection_pause(peer, paused);
 }
 
 static void peer_close(void *context, void *peer)
 {
-    (void)context;
     sim_connection_close(peer);
 }
 
 static bool no_authority(void *context, struct buf *text)
 {
-    (void)context, (void)text;
     return false;
 }
 
 static bool no_key(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                    struct wire_ring_key *ret_key)
 {
-    (void)context, (void)purpose, (void)fingerprint, (void)ret_key;
     return false;
 }
 
 static void no_routes(void *context, api_requests_visit visit, void *user)
 {
-    (void)context, (void)visit, (void)user;
 }
 
 static const struct api_host_peers host_peers = {.open = peer_open,
@@ -296,8 +290,8 @@ void sim_api_start(struct sim *sim, struct sim_node *node)
     *host = (struct sim_api){.sim = sim, .node = node, .tick_at_ms = UINT64_MAX};
     TAILQ_INIT(&host->waiting);
     TAILQ_INIT(&host->replied);
-    (void)snprintf(host->node_name, sizeof(host->node_name), "%.*s",
-                   (int)self.record->name.size_bytes, (const char *)self.record->name.data);
+    TEXT_FORMAT(host->node_name, "%.*s", (int)self.record->name.size_bytes,
+                (const char *)self.record->name.data);
     prng_seed(&host->prng, prng_next(&sim->api_prng));
     host->api = api_new(&(struct api_host){.context = host,
                                            .core = node->core,

@@ -222,7 +222,7 @@ static void receive_at_client(struct sim_connection *connection, struct bytes da
         return;
     }
     sim_connection_close(connection);
-    (void)error_set(&error, ERROR_UNAVAILABLE, "the connection was reset");
+    error_set(&error, ERROR_UNAVAILABLE, "the connection was reset");
     callbacks->on_closed(callbacks->context, ending == RESET ? &error : NULL);
 }
 

@@ -30,7 +30,6 @@ void sim_sign(const void *context, struct bytes statement,
 static bool verify(const void *context, uint64_t node, struct bytes public_key,
                    struct bytes statement, struct bytes signature)
 {
-    (void)context;
     uint64_t expected = signature_of(node, statement);
     return public_key.size_bytes == sizeof(node) &&
            memcmp(public_key.data, &node, sizeof(node)) == 0 &&
@@ -67,7 +66,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
                     struct core_config *config)
 {
     struct address address = sim_current_address(sim, node->index);
-    (void)snprintf(name, 16, "m%u", node->index);
+    snprintf(name, 16, "m%u", node->index);
     config->self.node = node->node_id;
     config->self.public_key =
         (struct bytes){(const uint8_t *)&node->node_id, sizeof(node->node_id)};

@@ -51,7 +51,7 @@ uint64_t move_copies_finish(struct sim *sim, struct sim_node *node, size_t volum
 {
     struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     if (!copies->has_received) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "the source has not sent the data");
+        error_set(error, ERROR_UNAVAILABLE, "the source has not sent the data");
         return 0;
     }
     if (replica_disks_is_in_use(node, volume))

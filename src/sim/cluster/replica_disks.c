@@ -66,8 +66,8 @@ static bool find_mounter(struct sim_node *node, size_t volume, bool counts_late,
         found = (counts_late || !pod->late) &&
                 bytes_equal_string(assignment.workload_key, workloads[volume]);
         if (found && ret_key != NULL)
-            (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "pods/default/%.*s",
-                           (int)assignment.pod_name.size_bytes, assignment.pod_name.data);
+            snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "pods/default/%.*s",
+                     (int)assignment.pod_name.size_bytes, assignment.pod_name.data);
         wire_arena_fini(&arena);
     }
     return found;
@@ -160,14 +160,14 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
     struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     struct sim_node *source = replica_disks_source(sim, node, volume);
     if (sim->now_ms < sim->replicas->nodes[node->index].full_until_ms) {
-        (void)error_set(error, ERROR_NO_SPACE, "the disk is full");
+        error_set(error, ERROR_NO_SPACE, "the disk is full");
     } else if (sim->now_ms < sim->replicas->captures_fail_until_ms) {
-        (void)error_set(error, ERROR_TIMEOUT, "the volume cannot be captured");
+        error_set(error, ERROR_TIMEOUT, "the volume cannot be captured");
     } else if (source == NULL) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
+        error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
     } else if (copies->has_replica &&
                replica_disks_copies(sim, source, volume)->volume_epoch < copies->replica_epoch) {
-        (void)error_set(error, ERROR_CONFLICT, "the data is from an earlier epoch");
+        error_set(error, ERROR_CONFLICT, "the data is from an earlier epoch");
     } else {
         /* Instants are virtual time, so that they compare correctly whatever the clocks do. */
         copies->has_replica = true;
@@ -189,7 +189,7 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
 static void precopy(struct sim *sim, struct sim_node *node, size_t volume, struct error *error)
 {
     if (replica_disks_source(sim, node, volume) == NULL)
-        (void)error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
+        error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
     else if (replica_disks_copies(sim, node, volume)->has_replica)
         refresh(sim, node, volume, &ERROR_INIT);
 }
@@ -247,7 +247,7 @@ static void promote(struct sim *sim, struct sim_node *node, size_t volume, struc
     struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     if (!copies->has_replica) {
         if (!copies->has_volume || copies->volume_epoch != copies->task.epoch)
-            (void)error_set(error, ERROR_NOT_FOUND, "there is no replica");
+            error_set(error, ERROR_NOT_FOUND, "there is no replica");
         return;
     }
     check_promotion(sim, node, volume);
@@ -274,7 +274,7 @@ static void demote(struct sim *sim, struct sim_node *node, size_t volume, struct
         return;
     if (!replica_disks_binding(node, volume, &binding) || binding.node == node->node_id ||
         replica_disks_is_in_use(node, volume)) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "the former volume is not released yet");
+        error_set(error, ERROR_UNAVAILABLE, "the former volume is not released yet");
         return;
     }
     copies->has_volume = copies->is_refreshed = false;

@@ -153,22 +153,22 @@ bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         if (!sim_node_repels(node, pod->template, "NoExecute"))
             continue;
-        (void)snprintf(reason, SIM_REASON_BYTES,
-                       "invariant 62: %s keeps a pod on m%u despite a NoExecute taint",
-                       workload->name, node->index);
+        snprintf(reason, SIM_REASON_BYTES,
+                 "invariant 62: %s keeps a pod on m%u despite a NoExecute taint", workload->name,
+                 node->index);
         return false;
     }
     const struct pod_census census = take_census(sim, workload, object->body);
     if (!is_available(sim, workload, &census))
-        (void)snprintf(reason, SIM_REASON_BYTES,
-                       "invariant 60: %s has %u of %u pods Ready, but its old template fits and "
-                       "maxUnavailable is %u",
-                       workload->name, count_bits(census.ready_slots), census.replicas,
-                       census.bounds.unavailable);
+        snprintf(reason, SIM_REASON_BYTES,
+                 "invariant 60: %s has %u of %u pods Ready, but its old template fits and "
+                 "maxUnavailable is %u",
+                 workload->name, count_bits(census.ready_slots), census.replicas,
+                 census.bounds.unavailable);
     else if (!is_within_surge(&census))
-        (void)snprintf(reason, SIM_REASON_BYTES,
-                       "invariant 61: %s has %u pods for %u replicas, but maxSurge is %u",
-                       workload->name, census.pods_count, census.replicas, census.bounds.surge);
+        snprintf(reason, SIM_REASON_BYTES,
+                 "invariant 61: %s has %u pods for %u replicas, but maxSurge is %u", workload->name,
+                 census.pods_count, census.replicas, census.bounds.surge);
     else
         return true;
     return false;
@@ -222,11 +222,11 @@ void edits_check_labels(struct sim *sim, struct sim_node *observer, char *reason
         EDITED_PODS_FOREACH (sim, workload, node, pod) {
             const bool is_listed = sim->options.no_api || is_listed_with_labels(list, node, pod);
             if (!is_listed || (pod->ready && !is_endpoint(observer, pod)))
-                (void)snprintf(reason, SIM_REASON_BYTES,
-                               "invariant 63: %s has a v%u pod on m%u that m%u does not %s",
-                               workload->name, edits_version_of(pod->template), node->index,
-                               observer->index,
-                               is_listed ? "select for its Service" : "list with its labels");
+                snprintf(reason, SIM_REASON_BYTES,
+                         "invariant 63: %s has a v%u pod on m%u that m%u does not %s",
+                         workload->name, edits_version_of(pod->template), node->index,
+                         observer->index,
+                         is_listed ? "select for its Service" : "list with its labels");
         }
     }
 }

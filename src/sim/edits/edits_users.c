@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "checks/eligibility.h"
 #include "edits.h"
 
@@ -156,7 +157,6 @@ static void edit_template(struct sim *sim, struct edited *workload)
 static void undo(struct sim *sim, struct edited *workload)
 {
     const uint32_t version = workload->previous_version;
-    (void)sim;
     workload->previous_version = workload->version;
     workload->version = version;
 }
@@ -217,8 +217,8 @@ static void delete_pods(struct sim *sim, const struct edited *workload)
         const struct wire_assignment *known = core_assignment_of_pod(writer->core, pod->uid);
         if (known == NULL || below(sim, 2) == 0)
             continue;
-        (void)snprintf(key, sizeof(key), "pods/default/%.*s", (int)known->pod_name.size_bytes,
-                       (const char *)known->pod_name.data);
+        TEXT_FORMAT(key, "pods/default/%.*s", (int)known->pod_name.size_bytes,
+                    (const char *)known->pod_name.data);
         edits_log(sim, "%s: delete the v%u pod of slot %u on m%u", workload->name,
                   edits_version_of(pod->template), pod->slot.ordinal, node->index);
         request_delete(sim, writer, key);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 
@@ -74,7 +75,7 @@ static void check_name(const struct history *history, const json_t *items, uint3
     const struct history_write *write = &history->writes[number - 1];
     struct history_state final = {.spec = 0};
     char name[16];
-    (void)snprintf(name, sizeof(name), "r%u", write->name);
+    TEXT_FORMAT(name, "r%u", write->name);
     for (size_t i = 0; i < json_array_size(items); i++)
         if (strcmp(field_text(json_array_get(items, i), "metadata.name"), name) == 0)
             final = history_state_of(json_array_get(items, i));

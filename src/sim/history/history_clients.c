@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 #include "shoal/majority.h"
@@ -29,7 +30,7 @@ struct history_state history_state_of(const json_t *object)
     struct history_state state = {
         .spec = (uint32_t)json_integer_value(field_at(object, "spec.write")),
         .status = (uint32_t)json_integer_value(field_at(object, "status.write"))};
-    (void)snprintf(state.uid, sizeof(state.uid), "%s", field_text(object, "metadata.uid"));
+    TEXT_COPY(state.uid, field_text(object, "metadata.uid"));
     return state;
 }
 
@@ -41,8 +42,8 @@ static json_t *body_of(const struct history_write *write, uint32_t number, json_
         return json_pack("{s:{s:s, s:s}}", "preconditions", "uid", write->base.uid,
                          "resourceVersion", field_text(read, "metadata.resourceVersion"));
     if (write->verb == HISTORY_UPDATE || write->verb == HISTORY_UPDATE_STATUS) {
-        (void)json_object_set_new(read, write->verb == HISTORY_UPDATE ? "spec" : "status",
-                                  json_pack("{s:i}", "write", (int)number));
+        json_object_set_new(read, write->verb == HISTORY_UPDATE ? "spec" : "status",
+                            json_pack("{s:i}", "write", (int)number));
         return json_incref(read);
     }
     /* An apply to a shared name leaves the number of the last conditional write as it is. */
@@ -116,7 +117,7 @@ static void act(struct history *history, struct history_client *client)
     }
     client->name = (uint32_t)prng_below(&history->prng, HISTORY_SHARED_NAMES);
     client->is_reading = true;
-    (void)snprintf(target, sizeof(target), HISTORY_PATH "/r%u", client->name);
+    TEXT_FORMAT(target, HISTORY_PATH "/r%u", client->name);
     sim_http_send(history->sim, &client->http, client->node,
                   &(struct sim_http_request){.method = "GET", .target = target});
 }

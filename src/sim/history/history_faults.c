@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "history.h"
 #include "shoal/majority.h"
 #include "shoal/shutdown.h"
@@ -159,7 +160,7 @@ static void take_over(struct history *history)
     struct sim *sim = history->sim;
     struct sim_node *voter = first_voter(history);
     char name[16];
-    (void)snprintf(name, sizeof(name), "m%u", voter->index);
+    TEXT_FORMAT(name, "m%u", voter->index);
     for (size_t i = 0; i < history->joined_count * HISTORY_CLIENTS; i++)
         if (history->clients[i].write != 0)
             history->writes[history->clients[i].write - 1].spans_takeover = true;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "queue.h"
 
@@ -116,7 +117,7 @@ static void note_assignment(struct sim *sim, const struct sim_node *node,
     if (pod->node != node->node_id ||
         json_object_getn(queue->assigned, uid, sizeof(pod->pod_uid)) != NULL)
         return;
-    (void)json_object_setn_new_nocheck(queue->assigned, uid, sizeof(pod->pod_uid), json_true());
+    json_object_setn_new_nocheck(queue->assigned, uid, sizeof(pod->pod_uid), json_true());
     sim_trace(sim, "m%u takes slot %u of %s", node->index, pod->slot.ordinal, workload->key);
     /* A rank keeps its place between attempts, and a pod that preempts creates its own. */
     if (pod->ended_attempt == 0 &&
@@ -180,9 +181,9 @@ static bool names_reservation(const struct queue_view *view, const struct view_n
     VIEW_FOREACH (entry, view) {
         const struct queued *holder = entry->workload;
         char text[96];
-        (void)snprintf(text, sizeof(text), "is reserved for %s",
-                       share_namespace(holder, denied) ? strrchr(holder->key, '/') + 1
-                                                       : "a workload of another namespace");
+        TEXT_FORMAT(text, "is reserved for %s",
+                    share_namespace(holder, denied) ? strrchr(holder->key, '/') + 1
+                                                    : "a workload of another namespace");
         const char *found = strstr(verdict, text);
         if (found != NULL && strspn(found + strlen(text), "0123456789") == 0 && holder != denied &&
             holder->priority >= denied->priority && view_allows(node, holder) &&

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "queue.h"
 
 #define RUN_MS_MAX 12000
@@ -58,8 +59,8 @@ static void submit(struct sim *sim, struct submission what)
     *workload = (struct queued){.run_ms = roll(sim, 2000, RUN_MS_MAX - 2000),
                                 .is_filler = what.is_filler,
                                 .is_calm = queue->is_calm};
-    (void)snprintf(workload->key, sizeof(workload->key), "%s/t%u/q%u",
-                   what.is_service ? "deployments.apps" : "jobs.batch", tenant, number);
+    TEXT_FORMAT(workload->key, "%s/t%u/q%u", what.is_service ? "deployments.apps" : "jobs.batch",
+                tenant, number);
     buf_printf(&text, "{metadata: {name: q%u, namespace: t%u%s}, ", number, tenant,
                what.is_gang ? ", annotations: {shoal.dev/gang: 'true'}" : "");
     if (what.is_service)
@@ -150,17 +151,16 @@ static bool prepare_cluster(struct sim *sim)
     }
     (void)sim_run_until(sim, sim->now_ms + 10000);
     for (uint32_t i = 1; i <= sim->queue->namespaces_count; i++) {
-        (void)snprintf(key, sizeof(key), "namespaces//t%u", i);
-        (void)snprintf(text, sizeof(text),
-                       "{apiVersion: v1, kind: Namespace, metadata: {name: t%u}}", i);
+        TEXT_FORMAT(key, "namespaces//t%u", i);
+        TEXT_FORMAT(text, "{apiVersion: v1, kind: Namespace, metadata: {name: t%u}}", i);
         request_write(sim, &sim->nodes[0], CORE_CREATE, key, text);
     }
     for (uint32_t i = 0; i < PRIORITIES_COUNT; i++) {
-        (void)snprintf(key, sizeof(key), "priorityclasses.scheduling.k8s.io//p%u", i);
-        (void)snprintf(text, sizeof(text),
-                       "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: "
-                       "p%u}, value: %u, preemptionPolicy: %s}",
-                       i, i, i % 2 == 1 ? "PreemptLowerPriority" : "Never");
+        TEXT_FORMAT(key, "priorityclasses.scheduling.k8s.io//p%u", i);
+        TEXT_FORMAT(text,
+                    "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: "
+                    "p%u}, value: %u, preemptionPolicy: %s}",
+                    i, i, i % 2 == 1 ? "PreemptLowerPriority" : "Never");
         request_write(sim, &sim->nodes[0], CORE_CREATE, key, text);
     }
     if (requests_await(sim) && sim_run_until(sim, sim->now_ms + 3000))

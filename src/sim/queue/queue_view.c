@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "queue.h"
@@ -26,7 +27,7 @@ static int64_t read_priority(const struct core *core, const char *class_name)
 {
     const struct store_object *stored = NULL;
     char key[96];
-    (void)snprintf(key, sizeof(key), "priorityclasses.scheduling.k8s.io//%s", class_name);
+    TEXT_FORMAT(key, "priorityclasses.scheduling.k8s.io//%s", class_name);
     json_auto_t *object =
         (stored = core_get(core, key)) != NULL ? model_body_parse(stored->body) : NULL;
     return field_number(object, "value", 0);
@@ -47,8 +48,7 @@ static bool read_object(const struct sim *sim, const struct core *core, struct q
     const json_t *units = json_object_get(limits, sim->queue->uses_cpus ? "cpu" : QUEUE_GPU);
     const int64_t replicas = field_number(object, "spec.replicas", 0);
     memcpy(workload->uid, stored->uid, sizeof(workload->uid));
-    (void)snprintf(workload->namespace_name, sizeof(workload->namespace_name), "%s",
-                   field_text(object, "metadata.namespace"));
+    TEXT_COPY(workload->namespace_name, field_text(object, "metadata.namespace"));
     workload->units = (uint32_t)strtoul(json_text(units), NULL, 10);
     workload->slots_count = (uint32_t)field_number(object, "spec.completions", replicas);
     workload->parallelism = (uint32_t)field_number(object, "spec.parallelism", replicas);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "trial_internal.h"
 
 /* Time to wait after the last fault, so that 5 s leases expire, operations time out and backoffs
@@ -25,7 +26,7 @@ void trial_break(struct trial *trial, const char *format, ...)
         return;
     trial->result->broken = true;
     va_start(arguments, format);
-    (void)vsnprintf(trial->result->invariant, sizeof(trial->result->invariant), format, arguments);
+    vsnprintf(trial->result->invariant, sizeof(trial->result->invariant), format, arguments);
     va_end(arguments);
 }
 
@@ -36,10 +37,10 @@ void trial_trace(const struct trial *trial, const char *format, ...)
     if (!trial->options.trace)
         return;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    (void)printf("%4" PRIu64 ".%06" PRIu64 " %s\n", trial->now_us / 1000000,
-                 trial->now_us % 1000000, text);
+    printf("%4" PRIu64 ".%06" PRIu64 " %s\n", trial->now_us / 1000000, trial->now_us % 1000000,
+           text);
 }
 
 /* ---- Event queue: a binary heap by (time, order) */
@@ -304,7 +305,7 @@ static void init_clients(struct trial *trial)
         struct trial_client *client = &trial->clients[i];
         *client = (struct trial_client){
             .index = i, .node = (uint32_t)prng_below(&trial->prng, trial->nodes_count)};
-        (void)snprintf(client->holder, sizeof(client->holder), "c%u", i);
+        TEXT_FORMAT(client->holder, "c%u", i);
         trial_schedule(
             trial,
             (struct trial_event){.kind = TRIAL_CLIENT,

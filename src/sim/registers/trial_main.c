@@ -57,10 +57,9 @@ static int take_option(struct command *command, int id, const char *value)
     bool numeric = id == SEED || id == HISTORIES;
     uint64_t number = 0;
     if (numeric && !parse_number(value, &number)) {
-        (void)fprintf(
-            stderr,
-            "shoal-sim --registers: '%s' is not a number; see shoal-sim --registers --help\n",
-            value);
+        fprintf(stderr,
+                "shoal-sim --registers: '%s' is not a number; see shoal-sim --registers --help\n",
+                value);
         return 2;
     }
     switch (id) {
@@ -79,10 +78,10 @@ static int take_option(struct command *command, int id, const char *value)
         command->quiet = true;
         return -1;
     case HELP:
-        (void)fputs(usage, stdout);
+        fputs(usage, stdout);
         return 0;
     default:
-        (void)fputs("see shoal-sim --registers --help\n", stderr);
+        fputs("see shoal-sim --registers --help\n", stderr);
         return 2;
     }
 }
@@ -112,21 +111,21 @@ static void run_one(const struct command *command, const struct trial_options *o
     trial_run(options, &result);
     add(totals, &result);
     if (result.broken)
-        (void)printf("seed %" PRIu64 ": BROKEN: %s\nreplay: shoal-sim --registers --seed %" PRIu64
-                     " --trace\n",
-                     options->seed, result.invariant, options->seed);
+        printf("seed %" PRIu64 ": BROKEN: %s\nreplay: shoal-sim --registers --seed %" PRIu64
+               " --trace\n",
+               options->seed, result.invariant, options->seed);
     else if (!command->quiet)
-        (void)printf("seed %" PRIu64 ": held: %" PRIu64 " operations, %" PRIu64 " grants, %" PRIu64
-                     " faults, %" PRIu64 " rosters, trace %016" PRIx64 "\n",
-                     options->seed, result.operations, result.grants, result.faults, result.rosters,
-                     result.hash);
+        printf("seed %" PRIu64 ": held: %" PRIu64 " operations, %" PRIu64 " grants, %" PRIu64
+               " faults, %" PRIu64 " rosters, trace %016" PRIx64 "\n",
+               options->seed, result.operations, result.grants, result.faults, result.rosters,
+               result.hash);
     (void)fflush(stdout);
 }
 
 static double seconds_now(void)
 {
     struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    clock_gettime(CLOCK_MONOTONIC, &now);
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
@@ -141,9 +140,8 @@ int trial_main(int argc, char **argv)
             return result;
     }
     if (optind < argc) {
-        (void)fprintf(stderr,
-                      "shoal-sim: unexpected argument '%s'; see shoal-sim --registers --help\n",
-                      argv[optind]);
+        fprintf(stderr, "shoal-sim: unexpected argument '%s'; see shoal-sim --registers --help\n",
+                argv[optind]);
         return 2;
     }
     double begin = seconds_now();
@@ -151,16 +149,15 @@ int trial_main(int argc, char **argv)
     for (uint64_t i = 0; i < command.histories; i++, options.seed++)
         run_one(&command, &options, &totals);
     double seconds = seconds_now() - begin;
-    (void)printf(
-        "%" PRIu64 " runs: %" PRIu64 " operations (%" PRIu64 " done, %" PRIu64
-        " conflicts, %" PRIu64 " unknown, %" PRIu64 " unavailable), %" PRIu64 " grants, %" PRIu64
-        " deletions, %" PRIu64 " messages, %" PRIu64 " faults, %" PRIu64
-        " changes of roster, trace %016" PRIx64 "; %.0f runs a second\n",
-        totals.histories, totals.operations, totals.done, totals.conflicts, totals.unknown,
-        totals.unavailable, totals.grants, totals.deletions, totals.messages, totals.faults,
-        totals.rosters, totals.hash, (double)totals.histories / (seconds > 0 ? seconds : 1));
-    (void)printf("%" PRIu64 " held, %" PRIu64 " broke an invariant, %" PRIu64
-                 " histories too large to decide\n",
-                 totals.histories - totals.broken, totals.broken, totals.undecided);
+    printf("%" PRIu64 " runs: %" PRIu64 " operations (%" PRIu64 " done, %" PRIu64
+           " conflicts, %" PRIu64 " unknown, %" PRIu64 " unavailable), %" PRIu64 " grants, %" PRIu64
+           " deletions, %" PRIu64 " messages, %" PRIu64 " faults, %" PRIu64
+           " changes of roster, trace %016" PRIx64 "; %.0f runs a second\n",
+           totals.histories, totals.operations, totals.done, totals.conflicts, totals.unknown,
+           totals.unavailable, totals.grants, totals.deletions, totals.messages, totals.faults,
+           totals.rosters, totals.hash, (double)totals.histories / (seconds > 0 ? seconds : 1));
+    printf("%" PRIu64 " held, %" PRIu64 " broke an invariant, %" PRIu64
+           " histories too large to decide\n",
+           totals.histories - totals.broken, totals.broken, totals.undecided);
     return totals.broken == 0 ? 0 : 1;
 }

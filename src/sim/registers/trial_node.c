@@ -161,7 +161,7 @@ static void send(void *context, uint64_t node, struct bytes payload)
 static void roster_changed(void *context, const struct register_roster *roster, bool foreign)
 {
     struct trial *trial = context;
-    (void)foreign; /* In a trial, every roster comes from the same cluster. */
+    /* In a trial, every roster comes from the same cluster. */
     struct wire_roster wire = register_roster_to_wire(roster);
     struct buf payload = BUF_INIT;
     wire_put_roster(&payload, &wire);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "shoal/set_aside.h"
 
 #define KEY_BYTES      48
@@ -108,17 +109,16 @@ static size_t create(struct sim *sim, struct sim_node *node, bool is_workload)
     MEM_GROW(absences->objects, absences->count, absences->capacity);
     struct tracked *tracked = &absences->objects[absences->count++];
     *tracked = (struct tracked){.is_deleted = false};
-    (void)snprintf(tracked->key, sizeof(tracked->key), "%s/default/a%zu",
-                   is_workload ? "deployments.apps" : "configmaps", number);
+    TEXT_FORMAT(tracked->key, "%s/default/a%zu", is_workload ? "deployments.apps" : "configmaps",
+                number);
     if (is_workload)
-        (void)snprintf(body, sizeof(body),
-                       "{apiVersion: apps/v1, kind: Deployment, metadata: {name: a%zu}, spec: "
-                       "{replicas: 3, selector: {matchLabels: {a: b}}, template: {metadata: "
-                       "{labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}",
-                       number);
+        TEXT_FORMAT(body,
+                    "{apiVersion: apps/v1, kind: Deployment, metadata: {name: a%zu}, spec: "
+                    "{replicas: 3, selector: {matchLabels: {a: b}}, template: {metadata: "
+                    "{labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}",
+                    number);
     else
-        (void)snprintf(body, sizeof(body),
-                       "{apiVersion: v1, kind: ConfigMap, metadata: {name: a%zu}}", number);
+        TEXT_FORMAT(body, "{apiVersion: v1, kind: ConfigMap, metadata: {name: a%zu}}", number);
     write_object(sim, node, tracked->key, body);
     const struct store_object *object = core_get(node->core, tracked->key);
     if (object != NULL)

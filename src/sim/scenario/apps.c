@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "service/service.h"
 
@@ -29,12 +30,12 @@ static void write_deployment(struct sim *sim, struct sim_node *node, struct app 
 {
     char text[512];
     struct core_request request = {.verb = CORE_APPLY, .key = app->key};
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: Deployment, metadata: {name: %s}, spec: {replicas: "
-                   "%u, selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: "
-                   "%s}}, spec: {containers: [{name: c, image: 'i:%u', resources: {requests: {cpu: "
-                   "100m, memory: 128Mi}}}]}}}}",
-                   app->name, app->replicas, app->name, app->name, ++app->version);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: %s}, spec: {replicas: "
+                "%u, selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: "
+                "%s}}, spec: {containers: [{name: c, image: 'i:%u', resources: {requests: {cpu: "
+                "100m, memory: 128Mi}}}]}}}}",
+                app->name, app->replicas, app->name, app->name, ++app->version);
     mem_free(app->body);
     app->body = request_canonical(text, &request.body.size_bytes);
     request.body.data = (const uint8_t *)app->body;
@@ -47,12 +48,11 @@ static void write_service(struct sim *sim, struct sim_node *node, uint32_t numbe
 {
     const char *name = sim->apps->items[number].name;
     char key[64], text[512];
-    (void)snprintf(key, sizeof(key), "services/default/%s", name);
-    (void)snprintf(
-        text, sizeof(text),
-        "{apiVersion: v1, kind: Service, metadata: {name: %s}, spec: {type: NodePort, "
-        "clusterIP: 10.96.%u.%u, selector: {app: %s}, ports: [{port: 80, nodePort: %u}]}}",
-        name, 2 + number / 250, 1 + number % 250, name, 30100 + number);
+    TEXT_FORMAT(key, "services/default/%s", name);
+    TEXT_FORMAT(text,
+                "{apiVersion: v1, kind: Service, metadata: {name: %s}, spec: {type: NodePort, "
+                "clusterIP: 10.96.%u.%u, selector: {app: %s}, ports: [{port: 80, nodePort: %u}]}}",
+                name, 2 + number / 250, 1 + number % 250, name, 30100 + number);
     request_to_core(sim, node,
                     &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = text});
 }
@@ -78,8 +78,8 @@ void apps_create(struct sim *sim, uint32_t count, uint32_t replicas)
         uint32_t number = sim->apps->count++;
         struct app *app = &sim->apps->items[number];
         app->replicas = replicas;
-        (void)snprintf(app->name, sizeof(app->name), "app%u", number);
-        (void)snprintf(app->key, sizeof(app->key), "deployments.apps/default/app%u", number);
+        TEXT_FORMAT(app->name, "app%u", number);
+        TEXT_FORMAT(app->key, "deployments.apps/default/app%u", number);
         write_deployment(sim, node, app);
         write_service(sim, node, number);
     }

@@ -9,6 +9,7 @@
 #include "absences.h"
 #include "apps.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "stats.h"
 #include "turnover.h"
 
@@ -36,11 +37,11 @@ static void report_error(struct reader *reader, const char *format, ...)
     if (reader->failed)
         return; /* Report only the first error. */
     reader->failed = true;
-    (void)fprintf(stderr, "%s:%u: ", reader->script->path, reader->line);
+    fprintf(stderr, "%s:%u: ", reader->script->path, reader->line);
     va_start(arguments, format);
-    (void)vfprintf(stderr, format, arguments);
+    vfprintf(stderr, format, arguments);
     va_end(arguments);
-    (void)fputc('\n', stderr);
+    fputc('\n', stderr);
 }
 
 /* ---- Words */
@@ -226,7 +227,7 @@ static void read_expect(struct reader *reader)
         report_error(reader, "unknown metric '%s'; see docs/development/simulator.md", metric);
         return;
     }
-    (void)snprintf(statement->metric, sizeof(statement->metric), "%s", metric);
+    TEXT_COPY(statement->metric, metric);
     const char *comparison = take(reader, "<=, >= or =");
     for (size_t i = 0; i < 3; i++)
         if (strcmp(comparisons[i], comparison) == 0)
@@ -303,7 +304,6 @@ static void read_apps(struct reader *reader)
 
 static void read_nothing(struct reader *reader)
 {
-    (void)reader;
 }
 
 static const struct {
@@ -391,7 +391,7 @@ struct script *script_load(const char *path)
     char text[LINE_BYTES_MAX];
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        (void)fprintf(stderr, "shoal-sim: cannot read %s: %s\n", path, strerror(errno));
+        fprintf(stderr, "shoal-sim: cannot read %s: %s\n", path, strerror(errno));
         return NULL;
     }
     struct script *script = MEM_NEW(struct script);
@@ -446,16 +446,15 @@ bool script_report(struct script *script)
         double median = statement->measures[count / 2];
         bool await = statement->verb == SCRIPT_AWAIT;
         double unit = await ? 1000 : 1;
-        (void)printf("%s:%u: %-24s n=%zu  min %.4g  median %.4g  p99 %.4g  max %.4g%s\n",
-                     script->path, statement->line,
-                     await ? conditions[statement->condition].name : statement->metric, count,
-                     statement->measures[0] / unit, median / unit,
-                     statement->measures[(count - 1) * 99 / 100] / unit,
-                     statement->measures[count - 1] / unit, await ? " s" : "");
+        printf("%s:%u: %-24s n=%zu  min %.4g  median %.4g  p99 %.4g  max %.4g%s\n", script->path,
+               statement->line, await ? conditions[statement->condition].name : statement->metric,
+               count, statement->measures[0] / unit, median / unit,
+               statement->measures[(count - 1) * 99 / 100] / unit,
+               statement->measures[count - 1] / unit, await ? " s" : "");
         if (statement->median_ms > 0 && median > (double)statement->median_ms) {
             kept = false;
-            (void)printf("%s:%u: the median is above %.4g s\n", script->path, statement->line,
-                         (double)statement->median_ms / 1000);
+            printf("%s:%u: the median is above %.4g s\n", script->path, statement->line,
+                   (double)statement->median_ms / 1000);
         }
     }
     return kept;

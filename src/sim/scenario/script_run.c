@@ -184,9 +184,9 @@ static void measure(struct player *player, double value)
     MEM_GROW(statement->measures, statement->measures_count, statement->measures_capacity);
     statement->measures[statement->measures_count++] = value;
     if (player->sim->options.csv != NULL)
-        (void)fprintf(player->sim->options.csv, "%" PRIu64 ",%" PRIu64 ",%u,%s,%.6g\n",
-                      player->sim->options.seed, player->sim->now_ms, statement->line,
-                      statement->verb == SCRIPT_AWAIT ? "await_ms" : statement->metric, value);
+        fprintf(player->sim->options.csv, "%" PRIu64 ",%" PRIu64 ",%u,%s,%.6g\n",
+                player->sim->options.seed, player->sim->now_ms, statement->line,
+                statement->verb == SCRIPT_AWAIT ? "await_ms" : statement->metric, value);
 }
 
 static void await(struct player *player)

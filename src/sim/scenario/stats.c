@@ -106,7 +106,7 @@ uint32_t stats_update(struct sim *sim, char key[static 64])
     *update = (struct stats_update){.at_ms = sim->now_ms, .number = stats->updates_numbered++};
     update->seen = mem_alloc(sim->options.nodes / 8 + 1, 1);
     memset(update->seen, 0, sim->options.nodes / 8 + 1);
-    (void)snprintf(key, 64, UPDATE_PREFIX "%u", update->number);
+    snprintf(key, 64, UPDATE_PREFIX "%u", update->number);
     return update->number;
 }
 

@@ -31,19 +31,19 @@ static double y_of(const struct panel *panel, double y)
 
 static void frame(const struct panel *panel, const char *title, const char *x_unit)
 {
-    (void)fprintf(panel->file,
-                  "<text x=\"%.0f\" y=\"%.0f\" font-weight=\"bold\">%s</text>\n"
-                  "<rect x=\"%.0f\" y=\"%.0f\" width=\"%.0f\" height=\"%.0f\" fill=\"none\" "
-                  "stroke=\"#888\"/>\n",
-                  LEFT, panel->top - 10, title, LEFT, panel->top, WIDTH, HEIGHT);
+    fprintf(panel->file,
+            "<text x=\"%.0f\" y=\"%.0f\" font-weight=\"bold\">%s</text>\n"
+            "<rect x=\"%.0f\" y=\"%.0f\" width=\"%.0f\" height=\"%.0f\" fill=\"none\" "
+            "stroke=\"#888\"/>\n",
+            LEFT, panel->top - 10, title, LEFT, panel->top, WIDTH, HEIGHT);
     for (int i = 0; i <= TICKS; i++) {
         double x = panel->x_max * i / TICKS;
         double y = panel->y_max * i / TICKS;
-        (void)fprintf(panel->file,
-                      "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"middle\">%.4g %s</text>\n"
-                      "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"end\">%.4g</text>\n",
-                      x_of(panel, x), panel->top + HEIGHT + 18, x, x_unit, LEFT - 6,
-                      y_of(panel, y) + 4, y);
+        fprintf(panel->file,
+                "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"middle\">%.4g %s</text>\n"
+                "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"end\">%.4g</text>\n",
+                x_of(panel, x), panel->top + HEIGHT + 18, x, x_unit, LEFT - 6, y_of(panel, y) + 4,
+                y);
     }
 }
 
@@ -65,12 +65,11 @@ static double most_of(const struct stats_sample *sample)
 static void draw_samples(const struct panel *panel, const struct stats *stats, sample_value value,
                          const char *color)
 {
-    (void)fprintf(panel->file, "<polyline fill=\"none\" stroke=\"%s\" points=\"", color);
+    fprintf(panel->file, "<polyline fill=\"none\" stroke=\"%s\" points=\"", color);
     for (size_t i = 0; i < stats->samples_count; i++)
-        (void)fprintf(panel->file, "%.1f,%.1f ",
-                      x_of(panel, (double)stats->samples[i].at_ms / 1000),
-                      y_of(panel, value(&stats->samples[i])));
-    (void)fputs("\"/>\n", panel->file);
+        fprintf(panel->file, "%.1f,%.1f ", x_of(panel, (double)stats->samples[i].at_ms / 1000),
+                y_of(panel, value(&stats->samples[i])));
+    fputs("\"/>\n", panel->file);
 }
 
 static void draw_members(const struct sim *sim, FILE *file)
@@ -104,13 +103,13 @@ static void draw_latencies(const struct sim *sim, FILE *file)
     struct panel panel = {
         .file = file, .top = TOP + HEIGHT + GAP, .x_max = sorted[count - 1] + 1.0, .y_max = 100};
     frame(&panel, "updates: percentage of (write, node) pairs delivered", "ms");
-    (void)fputs("<polyline fill=\"none\" stroke=\"#22c\" points=\"", file);
+    fputs("<polyline fill=\"none\" stroke=\"#22c\" points=\"", file);
     for (size_t i = 0; i <= 500; i++) {
         size_t at = (count - 1) * i / 500;
-        (void)fprintf(file, "%.1f,%.1f ", x_of(&panel, sorted[at]),
-                      y_of(&panel, 100.0 * (double)(at + 1) / (double)count));
+        fprintf(file, "%.1f,%.1f ", x_of(&panel, sorted[at]),
+                y_of(&panel, 100.0 * (double)(at + 1) / (double)count));
     }
-    (void)fputs("\"/>\n", file);
+    fputs("\"/>\n", file);
     mem_free(sorted);
 }
 
@@ -118,14 +117,14 @@ void plot_write(const struct sim *sim, FILE *file)
 {
     bool latencies = sim->stats->latencies_count > 0;
     double height = TOP + HEIGHT + 40 + (latencies ? HEIGHT + GAP : 0);
-    (void)fprintf(file,
-                  "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%.0f\" height=\"%.0f\" "
-                  "font-family=\"sans-serif\" font-size=\"12\">\n"
-                  "<title>shoal-sim: %" PRIu32 " nodes, seed %" PRIu64 "</title>\n"
-                  "<rect width=\"100%%\" height=\"100%%\" fill=\"white\"/>\n",
-                  LEFT + WIDTH + 40, height, sim->options.nodes, sim->options.seed);
+    fprintf(file,
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%.0f\" height=\"%.0f\" "
+            "font-family=\"sans-serif\" font-size=\"12\">\n"
+            "<title>shoal-sim: %" PRIu32 " nodes, seed %" PRIu64 "</title>\n"
+            "<rect width=\"100%%\" height=\"100%%\" fill=\"white\"/>\n",
+            LEFT + WIDTH + 40, height, sim->options.nodes, sim->options.seed);
     draw_members(sim, file);
     if (latencies)
         draw_latencies(sim, file);
-    (void)fputs("</svg>\n", file);
+    fputs("</svg>\n", file);
 }

@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define SPARE_NODES_COUNT 2
 #define POLL_MS           100
@@ -72,7 +73,7 @@ void turnover_configure(const struct sim *sim, const struct sim_node *node, char
 {
     if (sim->turnover == NULL)
         return;
-    (void)snprintf(name, 16, "m%u", sim->turnover->names[node->index]);
+    snprintf(name, 16, "m%u", sim->turnover->names[node->index]);
     config->self.name = bytes_of_string(name);
     config->joining = node->index != sim->turnover->seed;
     config->seeds_count = config->joining;
@@ -161,7 +162,7 @@ static void expel(struct sim *sim, const char *prefix)
 {
     struct sim_turnover *turnover = sim->turnover;
     char key[64];
-    (void)snprintf(key, sizeof(key), "%s%016" PRIx64, prefix, turnover->subject->node_id);
+    TEXT_FORMAT(key, "%s%016" PRIx64, prefix, turnover->subject->node_id);
     sim_trace(sim, "m%u writes %s for m%u", turnover->admin->index, key, turnover->subject->index);
     request_send(
         sim, turnover->admin,
@@ -265,7 +266,7 @@ static bool check_member(struct node_census *census, const struct core_member *m
                   core_member_status_name(member->status), member->listed ? "" : "not ");
     for (uint32_t i = 0; i < sim->options.nodes && member->listed; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "m%u", sim->turnover->names[i]);
+        TEXT_FORMAT(name, "m%u", sim->turnover->names[i]);
         if (sim->nodes[i].core != NULL && bytes_equal_string(member->record->name, name) &&
             ++census->listed_counts[i] > 1)
             sim_break(sim, "invariant 151: m%u lists two Nodes named %s", census->observer->index,

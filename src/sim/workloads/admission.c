@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
@@ -97,9 +98,8 @@ static struct bytes inject(struct sim_admission *admission, const struct effect 
     struct bytes text;
     json_t *pod = model_body_parse(effect->body), *containers = field_at(pod, "spec.containers");
     const char *image = field_text(json_array_get(containers, 0), "image");
-    (void)json_array_append_new(containers,
-                                json_pack("{s:s, s:o}", "name", "sidecar", "image",
-                                          json_sprintf("s:%zu", admission->admitted_count)));
+    json_array_append_new(containers, json_pack("{s:s, s:o}", "name", "sidecar", "image",
+                                                json_sprintf("s:%zu", admission->admitted_count)));
     note_admitted(admission, hash64(image, strlen(image), 0));
     text.data = (const uint8_t *)model_dump_generated(pod, &text.size_bytes);
     json_decref(pod);
@@ -199,12 +199,12 @@ void admission_sim_pod_started(struct sim *sim, const struct sim_node *node,
 static void apply(struct sim *sim, int replicas, int version)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: Deployment, metadata: {name: injected}, spec: "
-                   "{replicas: %d, strategy: {rollingUpdate: {maxSurge: %d, maxUnavailable: 2}}, "
-                   "selector: {matchLabels: {app: i}}, template: {metadata: {labels: {app: i}}, "
-                   "spec: {containers: [{name: c, image: 'injected:%d'}]}}}}",
-                   replicas, (int)(sim->options.seed % 2), version);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: injected}, spec: "
+                "{replicas: %d, strategy: {rollingUpdate: {maxSurge: %d, maxUnavailable: 2}}, "
+                "selector: {matchLabels: {app: i}}, template: {metadata: {labels: {app: i}}, "
+                "spec: {containers: [{name: c, image: 'injected:%d'}]}}}}",
+                replicas, (int)(sim->options.seed % 2), version);
     struct sim_node *node = users_pick(sim);
     if (node != NULL)
         request_write(sim, node, CORE_APPLY, KEY, text);

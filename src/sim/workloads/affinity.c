@@ -37,7 +37,7 @@ static const struct {
 
 static void key_of(enum ruled ruled, char key[static 64])
 {
-    (void)snprintf(key, 64, PREFIX "%s", table[ruled].name);
+    snprintf(key, 64, PREFIX "%s", table[ruled].name);
 }
 
 bool affinity_has(const struct wire_assignment *assignment)
@@ -125,7 +125,7 @@ static struct domain_counts count_domains(struct sim *sim, const struct sim_node
         json_int_t count = json_integer_value(json_object_getn(domains, name, domain->size_bytes));
         for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
             count += rule_selects(rule, pod);
-        (void)json_object_setn_new(domains, name, domain->size_bytes, json_integer(count));
+        json_object_setn_new(domains, name, domain->size_bytes, json_integer(count));
         if (own != NULL && bytes_equal(*own, *domain))
             counts.here = (uint64_t)count;
     }
@@ -173,8 +173,8 @@ static bool is_settled(struct sim *sim, struct sim_node *node, char *reason)
     for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
         const char *kind = violated_rule(sim, node, pod);
         if (kind != NULL) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "a pod on m%u violates its %s (invariant 21)",
-                           node->index, kind);
+            snprintf(reason, SIM_REASON_BYTES, "a pod on m%u violates its %s (invariant 21)",
+                     node->index, kind);
             return false;
         }
     }

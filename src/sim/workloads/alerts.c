@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/alerts.h"
@@ -70,10 +71,10 @@ static void receive_alert(struct sim *sim, const char *key, bool is_firing)
         sim_break(sim, "invariant 100: the end of %s is sent again", key);
     if (strcmp(key, BRIEF_KEY) == 0)
         sim_break(sim, "invariant 100: a brief problem causes an alert");
-    (void)json_object_set_new(state->received, key,
-                              json_pack("{s:I, s:I, s:I, s:b}", "starts", (json_int_t)starts,
-                                        "ends", (json_int_t)ends, "first", (json_int_t)first_ms,
-                                        "firing", (int)is_firing));
+    json_object_set_new(state->received, key,
+                        json_pack("{s:I, s:I, s:I, s:b}", "starts", (json_int_t)starts, "ends",
+                                  (json_int_t)ends, "first", (json_int_t)first_ms, "firing",
+                                  (int)is_firing));
 }
 
 /* Returns the error of the request, or NULL. */
@@ -106,7 +107,7 @@ struct view {
 
 static void add_problem(struct view *view, const char *namespace_name, const char *key)
 {
-    (void)snprintf(view->keys[view->count], sizeof(view->keys[0]), "%s", key);
+    snprintf(view->keys[view->count], sizeof(view->keys[0]), "%s", key);
     view->problems[view->count] = (struct alerts_problem){
         .key = view->keys[view->count],
         .reason = namespace_name[0] != '\0' ? "Broken" : ALERTS_REASON_NODE_DOWN,
@@ -123,7 +124,7 @@ static void add_dead_member(struct view *view, const struct core_member *member)
 {
     const struct sim_node *node = sim_node_of(view->sim, member);
     char key[64];
-    (void)snprintf(key, sizeof(key), "cluster/m%u", node->index);
+    TEXT_FORMAT(key, "cluster/m%u", node->index);
     if (member->status != CORE_MEMBER_DEAD || node->node_id != member->node)
         return;
     view->sim->alerts->disagreed |= node != view->sim->alerts->victim;
@@ -144,7 +145,7 @@ static void observe(struct sim *sim, struct sim_node *node)
         add_problem(&view, "shop", LASTING_KEY);
     for (int i = 0; i < FLOOD_COUNT && sim->now_ms < state->lasting_end_ms; i++) {
         char key[64];
-        (void)snprintf(key, sizeof(key), FLOOD_PREFIX "%d", i);
+        TEXT_FORMAT(key, FLOOD_PREFIX "%d", i);
         add_problem(&view, "noisy", key);
     }
     const struct alerts_event event = {
@@ -242,7 +243,7 @@ static void plan_run(struct sim *sim, struct sim_alerts *state)
         (state->fault == FAULT_PARTITION && prng_below(&state->prng, 2) == 0))
         index = (index + 1 + (uint32_t)prng_below(&state->prng, count - 1)) % count;
     state->victim = &sim->nodes[index];
-    (void)snprintf(state->victim_key, sizeof(state->victim_key), "cluster/m%u", index);
+    TEXT_FORMAT(state->victim_key, "cluster/m%u", index);
     state->begin_ms = sim->now_ms;
     state->fault_ms = sim->now_ms + prng_between(&state->prng, 2000, 12000);
     state->lasting_end_ms = sim->now_ms + prng_between(&state->prng, 5000, 25000);

@@ -57,7 +57,6 @@ static void match_challenge(void *context, const char *host, const char *token,
                             const char *response)
 {
     struct expectation *expected = context;
-    (void)host;
     if (strcmp(token, expected->token) == 0 && strcmp(response, expected->response) == 0)
         expected->is_met = true;
 }
@@ -66,7 +65,6 @@ static void match_challenge(void *context, const char *host, const char *token,
 static bool validate(void *context, const char *host, const char *token, const char *response)
 {
     struct sim *sim = context;
-    (void)host;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct expectation expected = {token, response, false};
         if (&sim->nodes[i] == sim->certificates->victim)

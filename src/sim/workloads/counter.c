@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "shoal/coordinator.h"
 #include "shoal/volume_moves.h"
 #include "sim_internal.h"
@@ -55,8 +56,7 @@ static bool read_counter(const struct sim_node *node, uint64_t *ret_hlc, uint64_
     if (object == NULL)
         return false;
     *ret_hlc = object->version.hlc;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)object->body.size_bytes,
-                   (const char *)object->body.data);
+    TEXT_FORMAT(text, "%.*s", (int)object->body.size_bytes, (const char *)object->body.data);
     *ret_value = strtoull(text + strlen(PREFIX), NULL, 10);
     return true;
 }

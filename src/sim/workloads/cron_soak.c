@@ -88,11 +88,10 @@ void soak_run(struct sim *sim)
             return;
         usage = measure(sim);
         half = sample == SAMPLES_COUNT / 2 ? usage : half;
-        (void)printf("%" PRIu64 " runs: heap %" PRIu64 " KiB, disk %" PRIu64 " KiB in %" PRIu64
-                     " records, %" PRIu64 " objects, %" PRIu64 " assignments, %" PRIu64
-                     " tombstones\n",
-                     sim->result->pods_started, usage.heap_bytes >> 10, usage.disk_bytes >> 10,
-                     usage.disk_records, usage.objects, usage.assignments, usage.tombstones);
+        printf("%" PRIu64 " runs: heap %" PRIu64 " KiB, disk %" PRIu64 " KiB in %" PRIu64
+               " records, %" PRIu64 " objects, %" PRIu64 " assignments, %" PRIu64 " tombstones\n",
+               sim->result->pods_started, usage.heap_bytes >> 10, usage.disk_bytes >> 10,
+               usage.disk_records, usage.objects, usage.assignments, usage.tombstones);
         (void)fflush(stdout);
         if (sim->result->pods_started < runs)
             sim_break(sim, "invariant 48: only %" PRIu64 " of %" PRIu64 " runs have started",

@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
 
@@ -80,7 +81,7 @@ static void install_drivers(struct sim *sim)
                          "provisioner: block.example, volumeBindingMode: WaitForFirstConsumer, "
                          "allowVolumeExpansion: true");
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        (void)snprintf(name, sizeof(name), "m%u", i);
+        TEXT_FORMAT(name, "m%u", i);
         write_storage_object(sim, &model_kind_csinode, name,
                              "spec: {drivers: [{name: block.example, nodeID: a}, {name: "
                              "file.example, nodeID: a}]}");
@@ -159,7 +160,7 @@ static bool all_pods_run(struct csi *csi)
 static bool is_pinned(struct csi *csi, const struct csi_volume *volume)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
-    (void)snprintf(key, sizeof(key), "persistentvolumes//%s", volume->name);
+    TEXT_FORMAT(key, "persistentvolumes//%s", volume->name);
     const struct store_object *pv = core_get(sim_any_core(csi->sim, UINT32_MAX), key);
     return pv != NULL && model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name) != 0;
 }
@@ -199,8 +200,7 @@ static bool is_cleaned_up(struct csi *csi)
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
         struct sim_node *node = &csi->sim->nodes[0];
-        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s",
-                       csi->volumes[i].claim);
+        TEXT_FORMAT(key, "persistentvolumeclaims/default/%s", csi->volumes[i].claim);
         if (core_get(node->core, csi->volumes[i].workload_key) != NULL)
             request_delete(csi->sim, node, csi->volumes[i].workload_key);
         else if (core_get(node->core, key) != NULL)
@@ -276,7 +276,7 @@ static bool check_lost_register(struct csi *csi, const struct csi_volume *volume
                   volume->has_idle_attacher ? "block.example" : "file.example");
     KUBE_LOCAL_TREE(persistent_volume, typed, pv);
     model_volume_id(typed, id);
-    (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
+    TEXT_FORMAT(key, "volume//csi:%s", id);
     node_kill_agent(sim, node);
     if (!csi_run_for(csi, CSI_OUTAGE_MS / 2))
         return false;
@@ -308,7 +308,7 @@ static bool check_removal(struct csi *csi, const struct csi_volume *volume)
         return false;
     for (node = sim->nodes; node->powered;)
         node++;
-    (void)snprintf(name, sizeof(name), "m%u?keepVolumes=true", node->index);
+    TEXT_FORMAT(name, "m%u?keepVolumes=true", node->index);
     json_decref(csi_call(csi, "DELETE", "/api/v1/nodes", name, NULL));
     return await_csi(csi, all_pods_run, "a volume waits for a node that was removed") &&
            bring_back(csi, node);

@@ -9,6 +9,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "csi.h"
 #include "effect/replica_task.h"
 #include "model/encoding/json_field.h"
@@ -63,8 +64,7 @@ static bool update_mount(struct csi *csi, struct sim_node *node, size_t index, b
     }
     if (mounter->is_mounted[index] && prng_below(&csi->prng, 20) != 0)
         return false;
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s",
-                   csi->volumes[index].claim);
+    TEXT_FORMAT(key, "persistentvolumeclaims/default/%s", csi->volumes[index].claim);
     json_auto_t *volume = core_csi_volume(node->core, key, &ERROR_INIT);
     if (volume == NULL)
         return false;
@@ -248,7 +248,7 @@ static void provision(struct csi *csi, const json_t *pvc, struct csi_volume *vol
     if (driver[0] == '\0' || (strcmp(field_text(pvc, "spec.storageClassName"), "block") == 0 &&
                               json_object_get(annotations, MODEL_ANNOTATION_SELECTED_NODE) == NULL))
         return;
-    (void)snprintf(volume->name, sizeof(volume->name), "pvc-%s", uid);
+    TEXT_FORMAT(volume->name, "pvc-%s", uid);
     buf_printf(
         &body,
         "{'metadata':{'name':'%s'},'spec':{'accessModes':['%s'],'capacity':{'storage':'1Gi'},"

@@ -83,13 +83,12 @@ static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, c
         note_pod(&daemons, assignment);
     bool settled = !daemons.stale;
     if (daemons.stale)
-        (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
-                       observer);
+        snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY, observer);
     for (uint32_t i = 0; i < sim->options.nodes && settled; i++) {
         settled = daemons.counts[i] == wanted[i];
         if (!settled)
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
-                           daemons.counts[i], i, observer);
+            snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
+                     daemons.counts[i], i, observer);
     }
     model_workload_fini(&daemons.spec);
     return settled;

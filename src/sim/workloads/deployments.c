@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
@@ -15,8 +16,7 @@ void users_init(struct sim *sim)
 {
     sim->workloads_count = sim->options.nodes < 8 ? 3 : 6;
     for (uint32_t i = 0; i < sim->workloads_count; i++)
-        (void)snprintf(sim->workloads[i].key, sizeof(sim->workloads[i].key),
-                       "deployments.apps/default/w%u", i);
+        TEXT_FORMAT(sim->workloads[i].key, "deployments.apps/default/w%u", i);
 }
 
 static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_number,

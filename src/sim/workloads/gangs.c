@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 #define FILLER_KEY "deployments.apps/default/filler"
@@ -62,12 +63,12 @@ static void write_somewhere(struct sim *sim, const char *key, const char *manife
 static void create_filler(struct sim *sim, uint32_t grace_s)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: Deployment, metadata: {name: filler}, spec: {"
-                   "replicas: %u, selector: {matchLabels: {app: filler}}, template: {metadata: {"
-                   "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %u, containers: "
-                   "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
-                   2 * sim->options.nodes + 1, grace_s, (unsigned)POD_CPU_MILLI);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: filler}, spec: {"
+                "replicas: %u, selector: {matchLabels: {app: filler}}, template: {metadata: {"
+                "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %u, containers: "
+                "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
+                2 * sim->options.nodes + 1, grace_s, (unsigned)POD_CPU_MILLI);
     write_somewhere(sim, FILLER_KEY, text);
 }
 
@@ -79,15 +80,14 @@ static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *
     ASSERT(number < GANGS_MAX);
     struct sim_gang *gang = &sim->gangs->all[number];
     *gang = (struct sim_gang){.size = size, .work_ms = work_ms};
-    (void)snprintf(gang->key, sizeof(gang->key), GANG_KEY_PREFIX "%u", number);
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: batch/v1, kind: Job, metadata: {name: g%u, annotations: {"
-                   "shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
-                   "completionMode: Indexed, backoffLimit: %u, template: {spec: {restartPolicy: "
-                   "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %u, containers: "
-                   "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
-                   number, size, size, retries, priority_class, RANK_GRACE_S,
-                   (unsigned)POD_CPU_MILLI);
+    TEXT_FORMAT(gang->key, GANG_KEY_PREFIX "%u", number);
+    TEXT_FORMAT(text,
+                "{apiVersion: batch/v1, kind: Job, metadata: {name: g%u, annotations: {"
+                "shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
+                "completionMode: Indexed, backoffLimit: %u, template: {spec: {restartPolicy: "
+                "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %u, containers: "
+                "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
+                number, size, size, retries, priority_class, RANK_GRACE_S, (unsigned)POD_CPU_MILLI);
     sim_trace(sim, "user creates %s with %u ranks and priority '%s'", gang->key, size,
               priority_class);
     write_somewhere(sim, gang->key, text);
@@ -101,8 +101,8 @@ static void delete_pod(struct sim *sim, const struct sim_pod *pod)
     char key[128];
     wire_arena_init(&arena, (size_t)1 << 20);
     ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
-    (void)snprintf(key, sizeof(key), "pods/default/%.*s", (int)assignment.pod_name.size_bytes,
-                   (const char *)assignment.pod_name.data);
+    TEXT_FORMAT(key, "pods/default/%.*s", (int)assignment.pod_name.size_bytes,
+                (const char *)assignment.pod_name.data);
     wire_arena_fini(&arena);
     sim_trace(sim, "user deletes %s", key);
     write_somewhere(sim, key, NULL);

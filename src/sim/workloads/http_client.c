@@ -26,7 +26,6 @@ static void on_data(void *context, struct bytes data)
 
 static void on_closed(void *context, const struct error *error)
 {
-    (void)error;
     finish(context);
 }
 

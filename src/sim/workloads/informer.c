@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 #define PAGE_ITEMS_MAX 8
@@ -51,7 +52,7 @@ void informer_index(const json_t *list, json_t *objects)
     const json_t *items = json_object_get(list, "items");
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
-        (void)json_object_set(objects, field_text(item, "metadata.name"), item);
+        json_object_set(objects, field_text(item, "metadata.name"), item);
     }
 }
 
@@ -90,11 +91,11 @@ static void take_change(struct informer *informer, const char *type, json_t *obj
                                                 .before = json_object_get(informer->objects, name),
                                                 .object = object,
                                                 .follows_list = !is_reported});
-    (void)json_object_set(informer->reported, name, json_true());
+    json_object_set(informer->reported, name, json_true());
     if (strcmp(type, "DELETED") == 0)
-        (void)json_object_del(informer->objects, name);
+        json_object_del(informer->objects, name);
     else
-        (void)json_object_set(informer->objects, name, object);
+        json_object_set(informer->objects, name, object);
 }
 
 static void take_event(struct informer *informer, const json_t *event)
@@ -160,7 +161,7 @@ static void send_request(struct informer *informer)
     }
     /* A node trusts the version of an event that it has sent to the same user agent, even if the
      * client has since listed elsewhere (docs/adr/0180). */
-    (void)snprintf(user_agent, sizeof(user_agent), "%s/%u", informer->name, informer->lists_count);
+    TEXT_FORMAT(user_agent, "%s/%u", informer->name, informer->lists_count);
     buf_printf(&target, "%s?labelSelector=%s", informer->path, informer->selector);
     format_query(informer, &target);
     sim_trace(informer->sim, "%s requests %s from m%u", informer->name, buf_text(&target),

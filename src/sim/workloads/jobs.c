@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "sim_internal.h"
 
 #define KEY_PREFIX     "jobs.batch/default/j"
@@ -48,7 +49,7 @@ static void create(struct sim *sim, struct sim_node *node, uint64_t completions,
                    uint64_t parallelism, bool gang, bool expires)
 {
     char key[64], text[1024];
-    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", sim->jobs_count);
+    TEXT_FORMAT(key, KEY_PREFIX "%u", sim->jobs_count);
     int size = snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"name\":\"j%u\"%s},\"spec\":{"
@@ -194,8 +195,8 @@ static bool cronjob_settled(struct sim *sim, char *reason)
             note_minute(&newest, each);
         if (newest.minute >= minute)
             continue;
-        (void)snprintf(reason, SIM_REASON_BYTES, "m%u has no Job of %s for minute %llu", i,
-                       CRONJOB_KEY, (unsigned long long)minute);
+        snprintf(reason, SIM_REASON_BYTES, "m%u has no Job of %s for minute %llu", i, CRONJOB_KEY,
+                 (unsigned long long)minute);
         return false;
     }
     return true;
@@ -210,11 +211,11 @@ bool jobs_settled(struct sim *sim, char *reason)
             char key[64];
             if (!runs_settled(&sim->nodes[k], i, reason))
                 return false;
-            (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", i);
+            TEXT_FORMAT(key, KEY_PREFIX "%u", i);
             if (core == NULL || (object = core_get(core, key)) == NULL ||
                 is_complete(core, object->uid))
                 continue;
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s is not complete according to m%u", key, k);
+            snprintf(reason, SIM_REASON_BYTES, "%s is not complete according to m%u", key, k);
             return false;
         }
     for (uint32_t i = 0; i < sim->jobs_count; i++)

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "registers/linearizability.h"
 #include "sim_internal.h"
 
@@ -58,7 +59,7 @@ void leases_init(struct sim *sim)
     leases->clients_count = CLIENTS_MAX;
     for (uint32_t i = 0; i < CLIENTS_MAX; i++) {
         leases->clients[i].node = (uint32_t)prng_below(&leases->prng, sim->options.nodes);
-        (void)snprintf(leases->clients[i].holder, sizeof(leases->clients[i].holder), "c%u", i);
+        TEXT_FORMAT(leases->clients[i].holder, "c%u", i);
         plan(sim, i, 6000);
     }
 }

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "shoal/autoscaling.h"
 #include "sim_internal.h"
@@ -150,7 +151,7 @@ static void report_uses(struct sim *sim, struct sim_node *node)
         if (watch->update_hash != 0 && pod->model.fetched_ms == 0)
             pod->model.fetched_ms = sim->now_ms + MODELS_FETCH_MS;
         if (sim->now_ms < pod->model.fetched_ms)
-            (void)snprintf(use.missing, sizeof(use.missing), "not \xff UTF-8");
+            TEXT_FORMAT(use.missing, "not \xff UTF-8");
         node_step(sim, node, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
     }
 }
@@ -167,7 +168,7 @@ static void report_route(struct sim *sim, struct sim_node *node, int model, bool
                                      .is_early = is_early};
     const struct store_object *service = NULL;
     char key[32];
-    (void)snprintf(key, sizeof(key), "services/default/w%d", model);
+    TEXT_FORMAT(key, "services/default/w%d", model);
     if (node->core == NULL || (service = core_get(node->core, key)) == NULL)
         return;
     if (is_early)
@@ -298,15 +299,15 @@ static void write_work(struct sim *sim, int work, int version)
 static void write_autoscaler(struct sim *sim, int model)
 {
     char key[64], text[512];
-    (void)snprintf(key, sizeof(key), "services/default/w%d", model);
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: v1, kind: Service, metadata: {name: w%d}, spec: {clusterIP: "
-                   "10.96.1.%d, selector: {app: w%d}, ports: [{port: 80}]}}",
-                   model, model + 1, model);
+    TEXT_FORMAT(key, "services/default/w%d", model);
+    TEXT_FORMAT(text,
+                "{apiVersion: v1, kind: Service, metadata: {name: w%d}, spec: {clusterIP: "
+                "10.96.1.%d, selector: {app: w%d}, ports: [{port: 80}]}}",
+                model, model + 1, model);
     request_write(sim, &sim->nodes[0], CORE_APPLY, key, text);
-    (void)snprintf(key, sizeof(key), "horizontalpodautoscalers.autoscaling/default/w%d", model);
-    (void)snprintf(
-        text, sizeof(text),
+    TEXT_FORMAT(key, "horizontalpodautoscalers.autoscaling/default/w%d", model);
+    TEXT_FORMAT(
+        text,
         "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: w%d}, spec: "
         "{scaleTargetRef: {kind: Deployment, name: w%d}, minReplicas: 0, maxReplicas: 2, metrics: "
         "[{type: Object, object: {describedObject: {kind: Service, name: w%d}, metric: {name: "

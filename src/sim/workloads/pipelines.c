@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "sim_internal.h"
@@ -17,12 +18,12 @@
 void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], text[1024];
-    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
-    (void)snprintf(text, sizeof(text),
-                   "{\"apiVersion\":\"shoal.dev/v1\",\"kind\":\"PipelineRun\",\"metadata\":{"
-                   "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP(
-                       "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
-                   number);
+    TEXT_FORMAT(key, KEY_PREFIX "%u", number);
+    TEXT_FORMAT(text,
+                "{\"apiVersion\":\"shoal.dev/v1\",\"kind\":\"PipelineRun\",\"metadata\":{"
+                "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP("b", "\"after\":[\"a\"],") "," STEP(
+                    "a", "") "]}}",
+                number);
     sim_trace(sim, "user creates %s at m%u", key, node->index);
     request_write(sim, node, CORE_CREATE, key, text);
 }
@@ -32,7 +33,7 @@ bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
     struct model_key key;
     const struct store_object *object = NULL;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
+    TEXT_FORMAT(text, KEY_PREFIX "%u", number);
     if (node->core == NULL || (object = core_get(node->core, text)) == NULL ||
         !model_key_parse(text, &key))
         return true;
@@ -43,7 +44,7 @@ bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
     bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
     json_decref(json);
     if (!succeeded)
-        (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",
-                       number, node->index);
+        snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",
+                 number, node->index);
     return succeeded;
 }

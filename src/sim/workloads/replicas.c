@@ -12,6 +12,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 
@@ -61,17 +62,16 @@ void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume,
 {
     char settings[200] = "", text[512];
     if (volume % 2 == 0)
-        (void)snprintf(settings, sizeof(settings),
-                       "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
-                       "\"shoal.dev/replication-interval\":\"20s\","
-                       "\"shoal.dev/failover-outage-delay\":\"%us\"",
-                       replicas, automatic ? "automatic" : "manual",
-                       REPLICAS_OUTAGE_DELAY_MS / 1000);
-    (void)snprintf(text, sizeof(text),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
-                   "\"name\":\"%s\",\"annotations\":{%s}},\"spec\":{\"accessModes\":["
-                   "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}",
-                   strrchr(replicas_claim_keys[volume], '/') + 1, settings);
+        TEXT_FORMAT(settings,
+                    "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
+                    "\"shoal.dev/replication-interval\":\"20s\","
+                    "\"shoal.dev/failover-outage-delay\":\"%us\"",
+                    replicas, automatic ? "automatic" : "manual", REPLICAS_OUTAGE_DELAY_MS / 1000);
+    TEXT_FORMAT(text,
+                "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                "\"name\":\"%s\",\"annotations\":{%s}},\"spec\":{\"accessModes\":["
+                "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}",
+                strrchr(replicas_claim_keys[volume], '/') + 1, settings);
     sim_trace(sim, "user applies %s at m%u: %s", replicas_claim_keys[volume], node->index,
               settings);
     request_write(sim, node, CORE_APPLY, replicas_claim_keys[volume], text);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "sim_internal.h"
 
@@ -49,12 +50,11 @@ static struct sim_once *once_of(struct sim *sim)
 static void apply_pod(struct sim *sim, struct sim_node *node, uint32_t number, uint64_t image)
 {
     char key[64], text[512];
-    (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
-    (void)snprintf(
-        text, sizeof(text),
-        "{apiVersion: v1, kind: Pod, metadata: {name: o%u}, spec: {restartPolicy: Never, "
-        "containers: [{name: c, image: 'i:%u'}]}}",
-        number, (unsigned)image);
+    TEXT_FORMAT(key, POD_PREFIX "%u", number);
+    TEXT_FORMAT(text,
+                "{apiVersion: v1, kind: Pod, metadata: {name: o%u}, spec: {restartPolicy: Never, "
+                "containers: [{name: c, image: 'i:%u'}]}}",
+                number, (unsigned)image);
     sim_trace(sim, "user applies %s at m%u: i:%u", key, node->index, (unsigned)image);
     request_write(sim, node, CORE_APPLY, key, text);
 }
@@ -72,12 +72,12 @@ void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *pol
                          uint32_t parallelism, uint32_t retries)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: batch/v1, kind: CronJob, metadata: {name: f}, spec: {schedule: "
-                   "'* * * * *', concurrencyPolicy: %s, jobTemplate: {spec: {backoffLimit: %u, "
-                   "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
-                   "containers: [{name: c, image: 'i:0'}]}}}}}}",
-                   policy, retries, parallelism, parallelism);
+    TEXT_FORMAT(text,
+                "{apiVersion: batch/v1, kind: CronJob, metadata: {name: f}, spec: {schedule: "
+                "'* * * * *', concurrencyPolicy: %s, jobTemplate: {spec: {backoffLimit: %u, "
+                "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
+                "containers: [{name: c, image: 'i:0'}]}}}}}}",
+                policy, retries, parallelism, parallelism);
     request_write(sim, node, CORE_CREATE, CRONJOB_KEY, text);
 }
 
@@ -88,13 +88,13 @@ static void create_job(struct sim *sim, struct sim_node *node)
     const bool is_indexed = prng_below(&sim->job_prng, 2) == 0;
     const unsigned completions = (unsigned)prng_between(&sim->job_prng, 1, 3);
     const unsigned parallelism = (unsigned)prng_between(&sim->job_prng, 1, completions);
-    (void)snprintf(key, sizeof(key), JOB_PREFIX "%u", number);
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: batch/v1, kind: Job, metadata: {name: b%u}, spec: {%s: 0, "
-                   "completionMode: %s, completions: %u, parallelism: %u, template: {spec: "
-                   "{restartPolicy: Never, containers: [{name: c, image: 'i:0'}]}}}}",
-                   number, is_indexed && number % 2 == 0 ? "backoffLimitPerIndex" : "backoffLimit",
-                   is_indexed ? "Indexed" : "NonIndexed", completions, parallelism);
+    TEXT_FORMAT(key, JOB_PREFIX "%u", number);
+    TEXT_FORMAT(text,
+                "{apiVersion: batch/v1, kind: Job, metadata: {name: b%u}, spec: {%s: 0, "
+                "completionMode: %s, completions: %u, parallelism: %u, template: {spec: "
+                "{restartPolicy: Never, containers: [{name: c, image: 'i:0'}]}}}}",
+                number, is_indexed && number % 2 == 0 ? "backoffLimitPerIndex" : "backoffLimit",
+                is_indexed ? "Indexed" : "NonIndexed", completions, parallelism);
     sim_trace(sim, "user creates %s at m%u", key, node->index);
     request_write(sim, node, CORE_CREATE, key, text);
 }
@@ -102,7 +102,7 @@ static void create_job(struct sim *sim, struct sim_node *node)
 static bool find_job(const struct sim_node *node, uint32_t number, struct store_object *ret_object)
 {
     char key[64];
-    (void)snprintf(key, sizeof(key), JOB_PREFIX "%u", number);
+    TEXT_FORMAT(key, JOB_PREFIX "%u", number);
     const struct store_object *object = node->core != NULL ? core_get(node->core, key) : NULL;
     if (object != NULL)
         *ret_object = *object;
@@ -130,7 +130,7 @@ static void delete_job_pod(struct sim *sim, struct sim_node *node)
 static bool find_pod(const struct sim_node *node, uint32_t number, struct store_object *ret_object)
 {
     char key[64];
-    (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
+    TEXT_FORMAT(key, POD_PREFIX "%u", number);
     const struct store_object *object = node->core != NULL ? core_get(node->core, key) : NULL;
     if (object != NULL)
         *ret_object = *object;
@@ -254,20 +254,18 @@ static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (uint32_t number = 0; number < sim->once->pods_count; number++)
             if (sim->nodes[i].core == NULL || !once_has_ended(&sim->nodes[i], number, NULL)) {
-                (void)snprintf(reason, SIM_REASON_BYTES,
-                               "invariant 45: Pod o%u has not terminated according to m%u", number,
-                               i);
+                snprintf(reason, SIM_REASON_BYTES,
+                         "invariant 45: Pod o%u has not terminated according to m%u", number, i);
                 return false;
             }
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (uint32_t number = 0; number < sim->once->jobs_count; number++)
             if (!job_has_ended(&sim->nodes[i], number)) {
-                (void)snprintf(reason, SIM_REASON_BYTES,
-                               "invariant 45: Job b%u has not finished according to m%u", number,
-                               i);
+                snprintf(reason, SIM_REASON_BYTES,
+                         "invariant 45: Job b%u has not finished according to m%u", number, i);
                 return false;
             }
-    (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
+    snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
     /* Accept a stalled CronJob if disks were lost, because the voters may lack a majority. */
     return sim->once->run_started_ms > since_ms || durability_lost_disks(sim) ||
            core_get(sim->nodes[0].core, CRONJOB_KEY) == NULL;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "sim_internal.h"
 
@@ -93,23 +94,22 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
             counts[assignment->slot.ordinal]++;
         if (wanted && assignment->ready && assignment->template_hash == spec.template_hash)
             continue;
-        (void)snprintf(
-            stale, sizeof(stale), "%.*s on %016llx is %s, %s: %.*s",
-            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
-            (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state),
-            !wanted             ? "unwanted"
-            : assignment->ready ? "old"
-                                : "not Ready",
-            (int)assignment->message.size_bytes, (const char *)assignment->message.data);
+        TEXT_FORMAT(stale, "%.*s on %016llx is %s, %s: %.*s", (int)assignment->pod_name.size_bytes,
+                    (const char *)assignment->pod_name.data, (unsigned long long)assignment->node,
+                    wire_assignment_state_name(assignment->state),
+                    !wanted             ? "unwanted"
+                    : assignment->ready ? "old"
+                                        : "not Ready",
+                    (int)assignment->message.size_bytes, (const char *)assignment->message.data);
     }
     bool settled = stale[0] == '\0';
     if (!settled)
-        (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, stale);
+        snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, stale);
     for (uint32_t i = 0; i < spec.replicas && settled; i++) {
         settled = counts[i] == 1;
         if (!settled)
-            (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i,
-                           counts[i], observer);
+            snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i, counts[i],
+                     observer);
     }
     model_workload_fini(&spec);
     return settled;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/object/finalizers.h"
 #include "model/object/volume.h"
@@ -33,9 +34,9 @@ bool volumes_has(const struct wire_assignment *assignment)
 static const char *pvc_key(const struct wire_assignment *assignment, char text[static 64])
 {
     if (is_of(assignment, SET_KEY))
-        (void)snprintf(text, 64, SET_PVC "%u", assignment->slot.ordinal);
+        snprintf(text, 64, SET_PVC "%u", assignment->slot.ordinal);
     else
-        (void)snprintf(text, 64, "%s", PVC_KEY);
+        snprintf(text, 64, "%s", PVC_KEY);
     return text;
 }
 
@@ -67,8 +68,8 @@ static void apply_pvc(struct sim *sim, struct sim_node *node)
 static void apply_deployment(struct sim *sim, struct sim_node *node, uint32_t image)
 {
     char text[512];
-    (void)snprintf(
-        text, sizeof(text),
+    TEXT_FORMAT(
+        text,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"v\"},"
         "\"spec\":{\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"v\"}},\"template\":{"
         "\"metadata\":{\"labels\":{\"app\":\"v\"}},\"spec\":{\"volumes\":[{\"name\":\"v\","
@@ -81,8 +82,8 @@ static void apply_deployment(struct sim *sim, struct sim_node *node, uint32_t im
 static void apply_set(struct sim *sim, struct sim_node *node, uint32_t replicas, uint32_t image)
 {
     char text[1024];
-    (void)snprintf(
-        text, sizeof(text),
+    TEXT_FORMAT(
+        text,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\"},"
         "\"spec\":{\"replicas\":%u,\"podManagementPolicy\":\"Parallel\",\"selector\":{"
         "\"matchLabels\":{\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
@@ -133,7 +134,7 @@ void volumes_delete_all(struct sim *sim, struct sim_node *node)
         return;
     request(sim, node, PVC_KEY, NULL);
     for (uint32_t i = 0; i < SET_MAX; i++) {
-        (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
+        TEXT_FORMAT(key, SET_PVC "%u", i);
         request(sim, node, key, NULL);
     }
 }
@@ -160,7 +161,7 @@ void volumes_pod_started(struct sim *sim, const struct sim_node *node,
     }
     MEM_GROW(sim->volumes, sim->volumes_count, sim->volumes_capacity);
     struct sim_volume *volume = &sim->volumes[sim->volumes_count++];
-    (void)snprintf(volume->pvc_key, sizeof(volume->pvc_key), "%s", key);
+    TEXT_COPY(volume->pvc_key, key);
     memcpy(volume->pvc_uid, object->uid, sizeof(object->uid));
     volume->node_id = node->node_id;
 }
@@ -227,14 +228,14 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
     if (exists && (replaced || tally.elsewhere == tally.earlier) && tally.idle == 0 &&
         tally.there + tally.elsewhere == pods_count)
         return true;
-    (void)snprintf(reason, SIM_REASON_BYTES,
-                   "%s has %u pods on the node with its data, %u elsewhere and %u not Ready "
-                   "according to m%u; it is %s",
-                   key, tally.there, tally.elsewhere, tally.idle, observer,
-                   !exists      ? "missing"
-                   : !bound     ? "not bound"
-                   : node_alive ? "bound"
-                                : "lost with a disk");
+    snprintf(reason, SIM_REASON_BYTES,
+             "%s has %u pods on the node with its data, %u elsewhere and %u not Ready "
+             "according to m%u; it is %s",
+             key, tally.there, tally.elsewhere, tally.idle, observer,
+             !exists      ? "missing"
+             : !bound     ? "not bound"
+             : node_alive ? "bound"
+                          : "lost with a disk");
     return false;
 }
 
@@ -255,7 +256,7 @@ static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
         return true;
     ASSERT(model_workload_decode(set->body, &spec, &error) == 0);
     for (uint32_t i = 0; i < spec.replicas && settled; i++) {
-        (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
+        TEXT_FORMAT(key, SET_PVC "%u", i);
         /* The Deployment cannot replace its pods while its PVC is being deleted. Once their
          * template has left the history, they protect every deleted PVC on their node
          * (pvc_protection.c). */

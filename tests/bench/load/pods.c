@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "network/podnet.h"
 #include "state/workloads.h"
@@ -71,9 +72,9 @@ static void adopt_one(struct agent *agent, const struct wire_assignment *of_all,
         hash64(assignment.slot.workload_uid, sizeof(assignment.slot.workload_uid), 0)};
     const uint64_t halves[] = {hash64(words, sizeof(words), 1), hash64(words, sizeof(words), 2)};
     memcpy(assignment.pod_uid, halves, sizeof(assignment.pod_uid));
-    (void)snprintf(pod_name, sizeof(pod_name), "%s-%09llx-%05x", name,
-                   (unsigned long long)assignment.template_hash & 0xfffffffffULL,
-                   (unsigned)(halves[0] & 0xfffff));
+    TEXT_FORMAT(pod_name, "%s-%09llx-%05x", name,
+                (unsigned long long)assignment.template_hash & 0xfffffffffULL,
+                (unsigned)(halves[0] & 0xfffff));
     assignment.pod_name = bytes_of(pod_name);
     wire_assignment_encode(&assignment, &tag);
     memcpy(event.pod.pod_uid, assignment.pod_uid, sizeof(assignment.pod_uid));
@@ -95,7 +96,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];
-    (void)snprintf(key, sizeof(key), KEY_FORMAT, number);
+    TEXT_FORMAT(key, KEY_FORMAT, number);
     const struct store_object *object = core_get(agent->core, key);
     if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return false;
@@ -130,7 +131,7 @@ static void look(uv_timer_t *timer)
         }
     if (load.adopted_count < load.count)
         return;
-    (void)uv_timer_stop(timer);
+    uv_timer_stop(timer);
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
 
@@ -157,8 +158,6 @@ int __wrap_podnet_open(const struct podnet_config *config, struct podnet **ret_p
 int __wrap_podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                        struct error *error)
 {
-    (void)config;
-    (void)error;
     *ret_podnet = NULL;
     return 0;
 }
@@ -167,7 +166,6 @@ void __wrap_podnet_gateway(const struct podnet *podnet, struct address *ret_gate
 
 void __wrap_podnet_gateway(const struct podnet *podnet, struct address *ret_gateway)
 {
-    (void)podnet;
     *ret_gateway = (struct address){.port = 0};
 }
 
@@ -175,8 +173,6 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
 
 bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES])
 {
-    (void)podnet;
-    (void)ret_key;
     return false;
 }
 
@@ -193,17 +189,14 @@ void __wrap_services_open(struct agent *agent)
 
 void __wrap_ingress_proxy_open(struct agent *agent)
 {
-    (void)agent;
 }
 
 void __wrap_floating_open(struct agent *agent)
 {
-    (void)agent;
 }
 
 void __wrap_usage_open(struct agent *agent)
 {
-    (void)agent;
 }
 
 /* ---- the pods interface that the agent calls */
@@ -232,9 +225,8 @@ void __wrap_pods_stop(struct agent *agent, const struct effect *effect)
 
 int __wrap_containers_open(struct agent *agent, struct error *error)
 {
-    (void)error;
     parse_environment();
     agent_timer_init(agent, &load.timer);
-    (void)uv_timer_start(&load.timer, look, LOOK_MS, LOOK_MS);
+    uv_timer_start(&load.timer, look, LOOK_MS, LOOK_MS);
     return 0;
 }

@@ -25,7 +25,7 @@ __attribute__((constructor)) static void map_offset(void)
     void *mapping = mmap(NULL, sizeof(*offset_s), PROT_READ, MAP_SHARED, fd, 0);
     if (mapping != MAP_FAILED)
         offset_s = mapping;
-    (void)close(fd);
+    close(fd);
 }
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now)

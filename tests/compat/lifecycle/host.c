@@ -21,6 +21,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 
@@ -42,8 +43,8 @@ static boot_ms_t changed_boot_ms;
 
 static void note_change(size_t index, const char *state)
 {
-    (void)json_array_append_new(changes,
-                                json_pack("[I, s, s]", (json_int_t)index, pods[index].app, state));
+    json_array_append_new(changes,
+                          json_pack("[I, s, s]", (json_int_t)index, pods[index].app, state));
     changed_boot_ms = cluster_boot_ms;
 }
 
@@ -61,7 +62,7 @@ static void on_pod_effect(const struct effect *effect)
     struct pod *pod = &pods[index];
     pod->is_reported = false;
     if (effect->kind == EFFECT_POD_STOP) {
-        (void)snprintf(pod->state, sizeof(pod->state), "gone");
+        TEXT_FORMAT(pod->state, "gone");
         note_change(index, "terminating");
         return;
     }
@@ -71,8 +72,8 @@ static void on_pod_effect(const struct effect *effect)
     template = template != NULL ? template : body;
     const char *image =
         field_text(json_array_get(field_at(template, "spec.containers"), 0), "image");
-    (void)snprintf(pod->app, sizeof(pod->app), "%s", field_text(template, "metadata.labels.app"));
-    (void)snprintf(pod->state, sizeof(pod->state), "%.*s", (int)strcspn(image, ":"), image);
+    TEXT_COPY(pod->app, field_text(template, "metadata.labels.app"));
+    TEXT_FORMAT(pod->state, "%.*s", (int)strcspn(image, ":"), image);
     note_change(index, "starting");
 }
 
@@ -206,7 +207,7 @@ static bool serve(void)
             run((uint64_t)number, strcmp(verb, "settle") == 0);
         json_auto_t *response = json_pack("[O?, o]", result, changes);
         (void)json_dumpf(response, stdout, JSON_COMPACT);
-        (void)putchar('\n');
+        putchar('\n');
         (void)fflush(stdout);
         if (strcmp(verb, "reset") == 0)
             return true;

@@ -257,7 +257,7 @@ static void keep_one(struct prng *prng, json_t *object, const char *const *names
     size_t kept = count > 0 ? prng_below(prng, count) : 0;
     for (const char *const *name = names; *name != NULL; name++)
         if (json_object_get(object, *name) != NULL && count-- != kept + 1)
-            (void)json_object_del(object, *name);
+            json_object_del(object, *name);
 }
 
 /* Types with mutually exclusive fields. */
@@ -280,9 +280,9 @@ static void thin_out(struct prng *prng, json_t *made)
     static const char *const rare[] = {"resizePolicy", "recursiveReadOnly", "appArmorProfile"};
     for (size_t i = 0; i < sizeof(rare) / sizeof(rare[0]); i++)
         if (json_object_get(made, rare[i]) != NULL && chance(prng, 70))
-            (void)json_object_del(made, rare[i]);
+            json_object_del(made, rare[i]);
     if (json_object_get(made, "containers") != NULL && chance(prng, 80))
-        (void)json_object_del(made, "resources");
+        json_object_del(made, "resources");
 }
 
 static json_t *object(struct prng *prng, const struct model_schema_object *schema)
@@ -338,8 +338,8 @@ static void settle_ephemeral(json_t *volume)
         spec = json_object();
         json_object_set_new(template, "spec", spec);
     }
-    (void)json_object_del(spec, "dataSource");
-    (void)json_object_del(spec, "dataSourceRef");
+    json_object_del(spec, "dataSource");
+    json_object_del(spec, "dataSourceRef");
     json_object_set_new(spec, "accessModes", json_pack("[s]", "ReadWriteOnce"));
     json_object_set_new(spec, "resources", json_pack("{s:{s:s}}", "requests", "storage", "1Gi"));
 }

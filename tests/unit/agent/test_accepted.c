@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "codecs.h"
 #include "generate.h"
 #include "model/encoding/json_writer.h"
@@ -52,7 +53,7 @@ static void check_runs(const struct model_object *object, bool may_fail)
     static const uint8_t uid[16] = {0x5a};
     static const uint8_t tag[] = {1, 2, 3};
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
+    TEXT_FORMAT(key, "%s/%s", object->key.namespace_name, object->key.name);
     const struct podspec_place place = {.uid = uid,
                                         .key = key,
                                         .tag = {.data = tag, .size_bytes = sizeof(tag)},
@@ -102,7 +103,7 @@ static void note_fields(const struct model_schema_object *schema, const json_t *
         char name[256];
         if (value == NULL)
             continue;
-        snprintf(name, sizeof(name), "%s.%s", schema->name, field->name);
+        TEXT_FORMAT(name, "%s.%s", schema->name, field->name);
         json_object_set_new(seen, name, json_true());
         if (field->object == NULL)
             continue;
@@ -127,7 +128,7 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
     for (size_t i = 0; i < schema->fields_count; i++) {
         const struct model_schema_field *field = &schema->fields[i];
         char name[256];
-        snprintf(name, sizeof(name), "%s.%s", schema->name, field->name);
+        TEXT_FORMAT(name, "%s.%s", schema->name, field->name);
         if (field->support != MODEL_SUPPORTED || stays_empty(field->object))
             continue;
         if (strncmp(field->name, "dataSource", strlen("dataSource")) == 0)

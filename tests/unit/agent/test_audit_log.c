@@ -30,14 +30,12 @@ __typeof__(agent_failure) __wrap_agent_failure;
 
 void __wrap_api_start_audit(struct api *api, const struct api_audit *audit)
 {
-    (void)api;
     sink = *audit;
 }
 
 void __wrap_agent_failure(struct agent *reporter, const char *reason, const char *what,
                           const struct error *error)
 {
-    (void)reporter, (void)reason, (void)what;
     has_problem = error->code != ERROR_NONE;
 }
 
@@ -78,7 +76,7 @@ START_TEST(files_stay_within_the_budget_and_each_log_has_its_share)
 {
     for (int i = 0; i < 300; i++) {
         add(i >= 100, i);
-        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        uv_run(&loop, UV_RUN_DEFAULT);
     }
     audit_log_free(&agent);
     expect_file("shoal-audit/audit.log", 90, 10);
@@ -95,10 +93,10 @@ START_TEST(a_stalled_disk_does_not_block_the_loop)
     ck_assert(mkdir("shoal-audit", 0700) == 0 && mkfifo("shoal-audit/audit.log", 0600) == 0);
     for (int i = 0; i < 1000; i++) {
         add(false, i);
-        (void)uv_run(&loop, UV_RUN_NOWAIT);
+        uv_run(&loop, UV_RUN_NOWAIT);
     }
     fd_auto_t fd = open("shoal-audit/audit.log", O_RDONLY | O_NONBLOCK);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     audit_log_free(&agent);
     char text[2 * FILE_BYTES];
     /* The first record and the latest ones. The rest were dropped. */
@@ -111,12 +109,12 @@ START_TEST(records_wait_while_writes_fail)
     ck_assert_int_eq(symlink("/nonexistent", "shoal-audit"), 0);
     for (int i = 0; i < 5; i++) {
         add(false, i);
-        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        uv_run(&loop, UV_RUN_DEFAULT);
     }
     ck_assert_int_eq(unlink("shoal-audit"), 0);
     audit_log_check(&agent);
     ck_assert(has_problem);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     audit_log_check(&agent);
     ck_assert(!has_problem);
     agent.shut_down = true;
@@ -152,9 +150,9 @@ START_TEST(a_flood_displaces_only_its_own_records)
                    floods[_i / 4].after[i == 20], i == 20 ? "evidence" : "flood");
         sink.write(sink.context, is_rejected, bytes_of_buf(&line));
         if (!is_disk_slow)
-            (void)uv_run(&loop, UV_RUN_DEFAULT);
+            uv_run(&loop, UV_RUN_DEFAULT);
     }
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     audit_log_free(&agent);
     ck_assert_int_eq(system("test $(cat shoal-audit/* | grep -c evidence) = 1"), 0);
     ck_assert_int_eq(system("test $(cat shoal-audit/* | wc -c) -le 8000"), 0);

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "builds/builds_internal.h"
 #include "jobs.h"
 #include "state/problems.h"
@@ -18,20 +19,17 @@ __typeof__(cache_mounts_return) __wrap_cache_mounts_return;
 void __wrap_jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument),
                       void *argument)
 {
-    (void)jobs;
     function(&owner, argument);
 }
 
 void __wrap_agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                           const char *message)
 {
-    (void)agent, (void)level;
-    (void)snprintf(problem, sizeof(problem), "%s: %s", reason, message);
+    TEXT_FORMAT(problem, "%s: %s", reason, message);
 }
 
 void __wrap_cache_mounts_return(const struct agent_build *build)
 {
-    (void)build;
 }
 
 static const struct {

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/config.h"
 #include "pods/compose_settings.h"
 #include "string_list.h"
@@ -39,7 +40,7 @@ static struct podspec *translate(const char *pod, const char *settings)
     ck_assert_msg(podspec != NULL, "%s", error.message);
     if (podspec->claims == NULL)
         podspec->claims = json_object();
-    (void)json_object_set_new(podspec->claims, "c", json_loads(claim_data, JSON_DECODE_ANY, NULL));
+    json_object_set_new(podspec->claims, "c", json_loads(claim_data, JSON_DECODE_ANY, NULL));
     struct image *image = podspec->images[podspec->images_count++] = MEM_NEW(struct image);
     buf_printf(&text, "{\"rootfs\":{\"type\":\"layers\"},\"config\":{%s}}", settings);
     ck_assert_msg(config_parse(buf_text(&text), text.size_bytes, &image->config, &layers, &error) ==
@@ -204,8 +205,8 @@ static const struct {
 START_TEST(files_are_copied_only_from_a_config_volume_to_a_writable_claim)
 {
     char pod[1024];
-    (void)snprintf(
-        pod, sizeof(pod),
+    TEXT_FORMAT(
+        pod,
         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"annotations\":{\"shoal.dev/"
         "copy-files\":\"{\\\"/data\\\":\\\"%s\\\"}\"},\"name\":\"p\",\"namespace\":\"n\"},\"spec\":"
         "{\"containers\":[{\"command\":[\"run\"],\"image\":\"i\",\"name\":\"c\",\"volumeMounts\":[{"

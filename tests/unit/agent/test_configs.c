@@ -94,19 +94,17 @@ __typeof__(agent_due) __wrap_agent_due;
 bool __wrap_quarantine_enter_pod(struct agent *owner, const uint8_t pod_uid[static 16])
 {
     refreshed[refreshed_count++] = pod_uid[0];
-    (void)usleep(5000);
+    usleep(5000);
     configs_refresh(owner);
     return false;
 }
 
 void __wrap_core_leave(const struct core *core)
 {
-    (void)core;
 }
 
 void __wrap_agent_due(struct agent *owner, enum agent_work work)
 {
-    (void)owner, (void)work;
 }
 
 START_TEST(constant_changes_do_not_starve_the_last_pods)
@@ -117,7 +115,7 @@ START_TEST(constant_changes_do_not_starve_the_last_pods)
     agent_timer_init(&agent, &pods.configs_timer);
     configs_refresh(&agent);
     while (refreshed_count < PODS_COUNT + 1)
-        (void)uv_run(agent.loop, UV_RUN_ONCE);
+        uv_run(agent.loop, UV_RUN_ONCE);
     for (size_t i = 0; i < PODS_COUNT + 1; i++)
         ck_assert_uint_eq(refreshed[i], i % PODS_COUNT + 1);
 }

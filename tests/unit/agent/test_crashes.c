@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "state/crashes.h"
 
 #define OUTER "deployments.apps/default/outer"
@@ -24,14 +25,14 @@ static struct trail trail;
 
 static void setup(void)
 {
-    (void)snprintf(directory, sizeof(directory), "/tmp/shoal-crashes-XXXXXX");
+    TEXT_FORMAT(directory, "/tmp/shoal-crashes-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(directory));
 }
 
 static const char *file(void)
 {
     static char path[96];
-    (void)snprintf(path, sizeof(path), "%s/crashes", directory);
+    TEXT_FORMAT(path, "%s/crashes", directory);
     return path;
 }
 
@@ -49,7 +50,7 @@ static void run_agent(void (*failure)(void), uint64_t hlc)
     if (pid == 0) {
         struct error error = ERROR_INIT;
         (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-        (void)signal(SIGSEGV, SIG_DFL); /* A sanitizer report would take seconds. */
+        signal(SIGSEGV, SIG_DFL); /* A sanitizer report would take seconds. */
         (void)!freopen("/dev/null", "w", stderr);
         ASSERT(crashes_open(directory, &trail, limits, &error) == 0);
         trail_enter(&trail, OUTER, 1, 1);
@@ -130,15 +131,14 @@ static void crashes_between_objects(void)
 
 static void overflow_in(void *unused)
 {
-    (void)unused;
     overflows_the_stack();
 }
 
 static void *work(void *subject)
 {
     sigset_t all;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, NULL);
     crashes_run(subject, overflow_in, NULL);
     return NULL;
 }
@@ -151,7 +151,7 @@ static void crashes_in_a_worker(void)
     trail_leave(&trail);
     trail_leave(&trail);
     ASSERT(pthread_create(&thread, NULL, work, &subject) == 0);
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
 }
 
 static const struct {
@@ -262,7 +262,6 @@ static void is_paused(void)
 
 static int sleep_in_child(void *unused)
 {
-    (void)unused;
     return usleep(LONG_MS * 1000);
 }
 
@@ -283,7 +282,7 @@ static void waits_for_a_thread_that_waits_for_a_disk(void)
 {
     pthread_t thread;
     ASSERT(pthread_create(&thread, NULL, wait_uninterruptibly, NULL) == 0);
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
 }
 
 static const struct {
@@ -307,7 +306,7 @@ static void on_timer(uv_timer_t *timer)
 {
     iterations[iteration_index].run();
     if (--iterations_left > 0)
-        (void)uv_timer_start(timer, on_timer, 1, 0);
+        uv_timer_start(timer, on_timer, 1, 0);
 }
 
 /* Returns the wait status of a fake agent that runs a row of `iterations`. */
@@ -332,7 +331,7 @@ static int run_loop(int index)
     }
     ck_assert_int_eq(waitpid(pid, &status, WUNTRACED), pid);
     if (WIFSTOPPED(status)) {
-        (void)usleep(LONG_MS * 1000);
+        usleep(LONG_MS * 1000);
         ck_assert_int_eq(kill(pid, SIGCONT), 0);
         ck_assert_int_eq(waitpid(pid, &status, 0), pid);
     }

@@ -25,14 +25,12 @@ __typeof__(api_deadline) __wrap_api_deadline;
 /* Stands for a request whose handler leaves work for a subsystem. */
 void __wrap_api_flush(struct api *api)
 {
-    (void)api;
     if (flushes_count++ == 0)
         agent_due(&agent, WORK_WAITING_PODS);
 }
 
 boot_ms_t __wrap_api_deadline(const struct api *api)
 {
-    (void)api;
     return BOOT_MS_NEVER;
 }
 
@@ -50,7 +48,7 @@ START_TEST(what_a_request_leaves_to_do_runs_before_the_loop_waits)
     agent.api = (struct api *)(void *)&agent;
     dispatch_open(&agent);
     agent_due(&agent, WORK_API_DEADLINE);
-    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    uv_run(&loop, UV_RUN_NOWAIT);
     ck_assert_uint_gt(flushes_count, 0);
     ck_assert_uint_eq(agent.due, 0);
 }
@@ -71,7 +69,7 @@ START_TEST(loading_the_replicas_does_not_displace_a_copy)
     task.verb = REPLICA_CANCEL; /* The copy then ends as soon as it starts. */
     replica_tasks_start(&agent, &task);
     replica_tasks_open(&agent);
-    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    uv_run(&loop, UV_RUN_NOWAIT);
     jobs_close(agent.jobs);
     ck_assert(LIST_EMPTY(&agent.volumes->replica_jobs));
 }

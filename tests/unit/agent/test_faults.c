@@ -23,7 +23,6 @@ static unsigned reported_mask, recoveries_count, cuts_count;
 WRAP(void, agent_problem, struct agent *self, const char *reason, int level, const char *message)
 {
     const unsigned bit = 1u << node_fault_of(bytes_of_string(reason));
-    (void)self, (void)level;
     recoveries_count += message == NULL && reported_mask == bit;
     reported_mask = message != NULL ? reported_mask | bit : reported_mask & ~bit;
 }
@@ -35,13 +34,11 @@ WRAP(void, pods_cut_off, struct agent *self)
 
 WRAP(const struct error *, state_error, const struct agent *self)
 {
-    (void)self;
     return &commit_error;
 }
 
 WRAP(uint64_t, runtime_shim_progress, struct runtime *runtime)
 {
-    (void)runtime;
     return progress[POOL_QUEUES_COUNT];
 }
 
@@ -53,14 +50,12 @@ WRAP(uint64_t, pool_progress, enum pool_queue queue)
 WRAP(void, pool_submit, uv_loop_t *loop, enum pool_queue queue, pool_function run,
      pool_function done, void *context)
 {
-    (void)loop, (void)queue;
     run(context);
     done(context);
 }
 
 WRAP(int, unlinkat, int dir_fd, const char *name, int flags)
 {
-    (void)dir_fd, (void)name, (void)flags;
     errno = disk_errnum != 0 ? disk_errnum : ENOENT;
     return -1;
 }
@@ -93,14 +88,14 @@ START_TEST(a_shortage_is_no_fault)
 {
     static const int errnums[] = {ENOSPC, EDQUOT, ENOMEM, EMFILE};
     disk_errnum = errnums[_i];
-    (void)error_set_errno(&commit_error, errnums[_i], "commit");
+    error_set_errno(&commit_error, errnums[_i], "commit");
     expect_after(2 * NODE_STUCK_MS, NODE_HEALTHY);
 }
 END_TEST
 
 START_TEST(errors_must_last_and_the_worst_fault_is_reported)
 {
-    (void)error_set_errno(&commit_error, EIO, "commit");
+    error_set_errno(&commit_error, EIO, "commit");
     expect_after(NODE_FAILING_MS, NODE_HEALTHY);
     disk_errnum = _i == 0 ? EIO : EROFS;
     expect_after(NODE_FAILING_MS + FAULTS_CHECK_MS, NODE_STATE_DISK_FAILED);

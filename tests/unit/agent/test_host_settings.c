@@ -14,10 +14,10 @@ START_TEST(the_process_drops_what_it_inherited)
     struct rlimit size;
     ck_assert_int_eq(getrlimit(RLIMIT_FSIZE, &size), 0);
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 20, size.rlim_max}), 0);
-    (void)umask(077);
-    (void)signal(SIGCHLD, SIG_IGN);
-    (void)sigfillset(&mask);
-    (void)sigprocmask(SIG_SETMASK, &mask, NULL);
+    umask(077);
+    signal(SIGCHLD, SIG_IGN);
+    sigfillset(&mask);
+    sigprocmask(SIG_SETMASK, &mask, NULL);
     host_reset_process();
     ck_assert_uint_eq(umask(0), 022);
     ck_assert(signal(SIGCHLD, SIG_DFL) == SIG_DFL);

@@ -21,7 +21,6 @@ __typeof__(image_load_abort) __wrap_image_load_abort;
 int __wrap_image_load_begin(struct image_store *store, const struct image_load_options *options,
                             struct image_load **ret_load, int *ret_fd, struct error *error)
 {
-    (void)store, (void)ret_load, (void)error;
     cancelled = options->cancelled;
     int fds[2];
     ck_assert_int_eq(pipe(fds), 0);
@@ -31,7 +30,6 @@ int __wrap_image_load_begin(struct image_store *store, const struct image_load_o
 
 void __wrap_image_load_abort(struct image_load *load)
 {
-    (void)load;
     calls_count++;
     blocking_calls_count += is_needed_for_commits;
 }
@@ -39,20 +37,17 @@ void __wrap_image_load_abort(struct image_load *load)
 int __wrap_image_load_finish(struct image_load *load, struct image_load_result *ret_result,
                              struct error *error)
 {
-    (void)ret_result;
     __wrap_image_load_abort(load);
     return error_set(error, ERROR_INVALID, "empty archive");
 }
 
 static void mark_thread(void *context)
 {
-    (void)context;
     is_needed_for_commits = true;
 }
 
 static void on_done(void *user, const char *references, const struct error *error)
 {
-    (void)user, (void)references;
     ck_assert_int_eq(error->code, ERROR_INVALID);
 }
 
@@ -74,12 +69,12 @@ START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
         image_api_close(&agent);
     ck_assert_int_eq(atomic_load(cancelled), _i != 0);
     while (!LIST_EMPTY(&agent.uploads))
-        (void)uv_run(agent.loop, UV_RUN_ONCE);
+        uv_run(agent.loop, UV_RUN_ONCE);
     ck_assert_int_eq(calls_count, 1);
     ck_assert_int_eq(blocking_calls_count, 0);
 
     jobs_close(agent.jobs);
-    (void)uv_run(agent.loop, UV_RUN_DEFAULT);
+    uv_run(agent.loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(agent.loop), 0);
 }
 END_TEST

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "images/image_scope.h"
 
@@ -48,7 +49,7 @@ START_TEST(a_private_image_is_limited_to_namespaces_that_pulled_it)
     struct image_store *store = NULL;
     struct error error = ERROR_INIT;
     ck_assert_ptr_nonnull(mkdtemp(dir));
-    (void)snprintf(path, sizeof(path), "%s/images", dir);
+    TEXT_FORMAT(path, "%s/images", dir);
     ck_assert_int_eq(image_store_open(path, &store, &error), 0);
     ck_assert(image_scope_is_granted(dir, &image, ""));
     ck_assert_int_eq(image_scope_grant(dir, &image, "shop/a,shop/b", &error), 0);
@@ -85,7 +86,7 @@ START_TEST(a_private_image_is_limited_to_namespaces_that_pulled_it)
     image_store_close(store);
     int tmp_fd = open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_int_eq(dirtree_remove(tmp_fd, dir + sizeof("/tmp")), 0);
-    (void)close(tmp_fd);
+    close(tmp_fd);
 }
 END_TEST
 

@@ -410,7 +410,6 @@ static void note_delta(void *user, const struct request_delta *delta)
 static void note_urgent(void *user, const struct request_delta *deltas, size_t count)
 {
     size_t *digits = user;
-    (void)deltas;
     *digits = *digits * 10 + count;
 }
 

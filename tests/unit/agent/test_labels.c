@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/labels.h"
 #include "model/encoding/json_field.h"
@@ -21,8 +22,7 @@ static char stored[1024];
 void __wrap_state_put_meta(struct agent *self, const char *key, const char *value);
 void __wrap_state_put_meta(struct agent *self, const char *key, const char *value)
 {
-    (void)self, (void)key;
-    (void)snprintf(stored, sizeof(stored), "%s", value);
+    TEXT_COPY(stored, value);
 }
 
 /* There is no core to report to. */
@@ -48,14 +48,14 @@ static const char *summary(void)
     (void)json_unpack(field_at(node, "metadata.labels"), "{s?s, s?s, s?s}",
                       "nvidia.com/gpu.product", &product, "nvidia.com/gpu.memory", &memory,
                       "nvidia.com/gpu.count", &count);
-    (void)snprintf(text, sizeof(text), "%s %s %s", product, memory, count);
+    TEXT_FORMAT(text, "%s %s %s", product, memory, count);
     return text;
 }
 
 static bool scan(const char *model, int64_t memory_mib)
 {
     gpu = (struct device_gpu){.is_present = true, .memory_total_bytes = memory_mib << 20};
-    (void)snprintf(gpu.model, sizeof(gpu.model), "%s", model);
+    TEXT_COPY(gpu.model, model);
     devices.table = (struct device_table){.gpus = &gpu, .gpus_count = 1};
     return labels_detect_gpus(&agent);
 }

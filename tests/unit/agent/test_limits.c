@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "images/pulls.h"
 #include "pipelines/step_files.h"
 #include "podspec/config_files.h"
@@ -45,7 +46,7 @@ static void add_config(struct podspec *podspec, int count, const char *value)
     json_t *data = json_object(), *map = json_pack("{s:o}", "data", data);
     for (int i = 0; i < count; i++) {
         char key[16];
-        (void)snprintf(key, sizeof(key), "K%d", i);
+        TEXT_FORMAT(key, "K%d", i);
         json_object_set_new(data, key, json_string(value));
     }
     podspec->configs = json_object();
@@ -78,7 +79,7 @@ static void check_too_large(struct podspec *podspec, int env_count, const char *
             .working_dir = mem_strdup(""), .user = mem_strdup(""), .stop_signal = mem_strdup("")};
         for (int i = 0; i < env_count; i++) {
             char variable[4096];
-            (void)snprintf(variable, sizeof(variable), "V%d%.4000s=", i, letters(4000));
+            TEXT_FORMAT(variable, "V%d%.4000s=", i, letters(4000));
             image_strings_add(&image->config.env, variable);
         }
     }

@@ -27,13 +27,11 @@ void __wrap_jobs_call(struct jobs *jobs, void (*function)(void *owner, void *arg
                       void *argument)
 {
     static struct agent agent;
-    (void)jobs;
     function(&agent, argument);
 }
 
 uint64_t __wrap_ranking_add_members(struct ranking *ranking, const struct core *core)
 {
-    (void)core;
     ranking_add(ranking, PEER);
     return SELF;
 }
@@ -41,27 +39,23 @@ uint64_t __wrap_ranking_add_members(struct ranking *ranking, const struct core *
 /* The socket stays open, so that the request can be sent. */
 void __wrap_bridge_open(struct agent *agent, uint64_t node, int fd)
 {
-    (void)agent, (void)node;
     ck_assert_int_gt(write(fd, peer_response, strlen(peer_response)), 0);
 }
 
 void __wrap_image_store_list_users(struct image_store *store, const char *digest,
                                    const char *diff_id, struct image_strings *ids)
 {
-    (void)store, (void)digest, (void)diff_id, (void)ids;
 }
 
 static int deny_blob(void *context, const struct image_reference *reference, const char *digest,
                      uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                      struct error *error)
 {
-    (void)context, (void)reference, (void)digest, (void)size_bytes, (void)offset_bytes, (void)sink;
     return error_set(error, ERROR_DENIED, "denied");
 }
 
 static int discard(void *context, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)context, (void)data, (void)size_bytes, (void)error;
     return 0;
 }
 

@@ -56,13 +56,11 @@ static struct core_problem published;
 WRAP(void, agent_problem, struct agent *agent, const char *reason, enum problem_level level,
      const char *message)
 {
-    (void)agent;
     published = core_problem_of(reason, level, message);
 }
 
 WRAP(void, jobs_call, struct jobs *jobs, void (*function)(void *, void *), void *argument)
 {
-    (void)jobs;
     function(&self, argument);
 }
 
@@ -87,42 +85,36 @@ WRAP(int, peer_get, struct jobs *jobs, uint64_t node, const struct peer_target *
      uint32_t ms_max, const atomic_bool *cancelled, struct http_exchange **ret_exchange,
      struct error *error)
 {
-    (void)jobs, (void)node, (void)target, (void)ms_max, (void)cancelled, (void)ret_exchange;
     return example->listing != NULL ? 0 : error_set(error, ERROR_TIMEOUT, "no response");
 }
 
 WRAP(int, http_read_all, struct http_exchange *exchange, size_t bytes_max, struct buf *body,
      struct error *error)
 {
-    (void)exchange, (void)bytes_max, (void)error;
     buf_append_text(body, example->listing);
     return 0;
 }
 
 WRAP(int, volume_each, const char *data_dir, volume_visit visit, void *context, struct error *error)
 {
-    (void)data_dir, (void)error;
     (void)visit(context, "near", bytes_of_string("{\"claim\":\"" PVC "\"}"));
     return 0;
 }
 
 WRAP(bool, volume_find, const char *data_dir, const char *name, struct buf *path)
 {
-    (void)data_dir, (void)name, (void)path;
     return true;
 }
 
 WRAP(bool, volume_facts_assess, struct agent *agent, const char *name,
      struct volume_inquiry *ret_inquiry)
 {
-    (void)agent, (void)name;
     ret_inquiry->manifest.loss = example->own;
     return !example->is_unassessed;
 }
 
 WRAP(void, replica_each, const char *data_dir, replica_visit visit, void *context)
 {
-    (void)data_dir;
     if (example->has_replica)
         (void)visit(context, &(struct replica){.pvc = PVC});
 }
@@ -133,9 +125,9 @@ START_TEST(an_empty_volume_passes_over_no_copy)
     json_auto_t *claims = json_object();
     example = &examples[_i];
     self.jobs = jobs_new(uv_default_loop(), &self);
-    (void)json_object_set_new(claims, example->published, json_true());
+    json_object_set_new(claims, example->published, json_true());
     for (char key[] = PVC "a"; example->has_many && key[strlen(PVC)] < 'z'; key[strlen(PVC)]++)
-        (void)json_object_set_new(claims, key, json_true());
+        json_object_set_new(claims, key, json_true());
     predecessor_publish(&self, claims);
     ck_assert_int_eq(predecessor_check(&self, PVC, &error), example->advice != NULL ? -1 : 0);
     ck_assert_msg(example->advice == NULL || strstr(error.message, example->advice) != NULL, "%s",

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define NODES_COUNT 50
 #define TURNS_COUNT 3
 
@@ -27,7 +29,7 @@ START_TEST(ranking_is_stable)
     size_t turns_of[NODES_COUNT + 1] = {0};
     for (int i = 0; i < 500; i++) {
         char digest[32];
-        (void)snprintf(digest, sizeof(digest), "sha256:%d", i);
+        TEXT_FORMAT(digest, "sha256:%d", i);
         struct ranking all = rank(digest, 0, 0);
         struct ranking turned = rank(digest, 17, 0);
         ck_assert_uint_eq(all.count, TURNS_COUNT);

@@ -3,6 +3,7 @@
 
 #include "../node/disk/disk_fixture.h"
 #include "agent/backup.h"
+#include "base/text.h"
 #include "disk/salvage.h"
 #include "model/kind.h"
 #include "os/file.h"
@@ -22,8 +23,8 @@ static void add(enum disk_table table, const char *prefix, const char *name)
 {
     struct record *record = &records[records_count];
     record->table = table;
-    (void)snprintf(record->key, sizeof(record->key), "%s%s", prefix, name);
-    (void)snprintf(record->value, sizeof(record->value), "<%d>", records_count++);
+    TEXT_FORMAT(record->key, "%s%s", prefix, name);
+    TEXT_FORMAT(record->value, "<%d>", records_count++);
 }
 
 static void list_records(void)
@@ -137,7 +138,7 @@ END_TEST
 START_TEST(a_saved_copy_remembers_its_losses)
 {
     char saved[128];
-    (void)snprintf(saved, sizeof(saved), "%s", fixture_path("saved"));
+    TEXT_COPY(saved, fixture_path("saved"));
     create_damaged(&records[1], IN_VALUE);
     ck_assert_int_eq(backup_offline(fixture_directory, saved, false, &fixture_error), 1);
     ck_assert_int_eq(rename(saved, fixture_path("state.mdb")), 0);

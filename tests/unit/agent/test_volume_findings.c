@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "volumes/usage/findings.h"
 #include "wire/wire.h"
 
@@ -34,9 +35,8 @@ static struct surveyed_volume *add(const char *name, uint64_t size_mi, uint64_t 
     struct surveyed_volume *volume = &volumes[survey.count++];
     *volume = (struct surveyed_volume){
         .is_bound = true, .size_bytes = size_mi * MI, .used.bytes = used_mi * MI};
-    (void)snprintf(volume->name, sizeof(volume->name), "pvc-%s", name);
-    (void)snprintf(volume->claim_key, sizeof(volume->claim_key), "persistentvolumeclaims/ns/%s",
-                   name);
+    TEXT_FORMAT(volume->name, "pvc-%s", name);
+    TEXT_FORMAT(volume->claim_key, "persistentvolumeclaims/ns/%s", name);
     survey.all.bytes += used_mi * MI;
     return volume;
 }

@@ -32,7 +32,6 @@ __typeof__(volume_find) __wrap_volume_find;
 const struct store_object *__wrap_core_get(const struct core *core, const char *key)
 {
     static struct store_object object;
-    (void)core;
     memo_clear(&memo);
     memo.source = NULL;
     object = (struct store_object){
@@ -42,20 +41,18 @@ const struct store_object *__wrap_core_get(const struct core *core, const char *
 
 bool __wrap_runtime_uses_path(struct runtime *runtime, const char *path)
 {
-    (void)runtime, (void)path;
     return false;
 }
 
 bool __wrap_volume_find(const char *data_dir, const char *name, struct buf *path)
 {
-    (void)name;
     buf_append(path, data_dir, strlen(data_dir));
     return true;
 }
 
 static void set_up(void)
 {
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     ck_assert_int_eq(uv_loop_init(&loop), 0);
     agent = (struct agent){.options = &options, .loop = &loop, .identity.id = SOURCE};
     agent.jobs = jobs_new(&loop, &agent);
@@ -65,7 +62,7 @@ static void set_up(void)
 static void tear_down(void)
 {
     jobs_close(agent.jobs);
-    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    uv_run(&loop, UV_RUN_NOWAIT);
     memo_clear(&memo);
     mem_free(binding_text);
 }

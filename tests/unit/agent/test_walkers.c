@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
@@ -54,7 +55,7 @@ static void setup(void)
     ck_assert(mkdir("to", 0700) == 0 && mkdir("links", 0700) == 0);
     make_file(AT_FDCWD, "outside/file", 1);
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
 }
 
 static void teardown(void)
@@ -70,11 +71,11 @@ static void nest(int tree_fd, const char *name, int depth)
     int fd = open_directory(tree_fd, ".");
     for (int i = 0; i < depth && fd >= 0; i++) {
         int below = mkdirat(fd, name, 0700) < 0 ? -1 : openat(fd, name, O_RDONLY | O_CLOEXEC);
-        (void)close(fd);
+        close(fd);
         fd = below;
     }
     make_file(fd, "bottom", 1);
-    (void)close(fd);
+    close(fd);
 }
 
 static void make_deep(int fd)
@@ -97,7 +98,7 @@ static void make_long_paths(int fd)
 static void make_symbolic_links(int fd)
 {
     char absolute[sizeof(place) + 16];
-    (void)snprintf(absolute, sizeof(absolute), "%s/outside", place);
+    TEXT_FORMAT(absolute, "%s/outside", place);
     ck_assert(symlinkat(absolute, fd, "absolute") == 0 && symlinkat("..", fd, "up") == 0);
     ck_assert(symlinkat("../outside/file", fd, "file") == 0 && symlinkat("loop", fd, "loop") == 0);
     ck_assert_int_eq(symlinkat("/dev/zero", fd, "zero"), 0);
@@ -118,7 +119,7 @@ static void make_hard_links(int fd)
     make_file(fd, "file", 1);
     for (int i = 0; i < 2 * FILES_MAX; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "%d", i);
+        TEXT_FORMAT(name, "%d", i);
         if (linkat(fd, "file", fd, name, 0) < 0)
             ck_abort_msg("link: %s", strerror(errno));
     }
@@ -151,13 +152,12 @@ static int walk_copy(int tree_fd)
     struct dirtree_mirror *mirror = dirtree_mirror_new(fd, &error);
     int result = mirror == NULL ? -1 : dirtree_mirror_update(mirror, &pass, &cost, &error);
     dirtree_mirror_free(mirror);
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
 static void ignore_note(void *user, const char *text)
 {
-    (void)user, (void)text;
 }
 
 static const struct tarball_notes notes = {.warn = ignore_note};
@@ -169,7 +169,7 @@ static pthread_t start_on_small_stack(void *(*run)(void *context), void *context
     ck_assert_int_eq(pthread_attr_init(&attributes), 0);
     ck_assert_int_eq(pthread_attr_setstacksize(&attributes, STACK_BYTES), 0);
     ck_assert_int_eq(pthread_create(&thread, &attributes, run, context), 0);
-    (void)pthread_attr_destroy(&attributes);
+    pthread_attr_destroy(&attributes);
     return thread;
 }
 
@@ -179,7 +179,7 @@ static void *pack(void *context)
     const int *fd = context;
     struct error ignored = ERROR_INIT;
     int result = tarball_pack(*fd, "tree", &notes, &ignored);
-    (void)close(*fd);
+    close(*fd);
     return result < 0 ? context : NULL;
 }
 
@@ -190,8 +190,8 @@ static void *send_tree(void *context)
     uint64_t digest = 0;
     int tree_fd = open_directory(AT_FDCWD, "tree");
     int result = dirtree_send(tree_fd, *fd, &digest, &ignored);
-    (void)close(tree_fd);
-    (void)close(*fd);
+    close(tree_fd);
+    close(*fd);
     return result < 0 ? context : NULL;
 }
 
@@ -202,7 +202,7 @@ static int through_pipe(void *(*produce)(void *context), int (*unpack)(int in_fd
     ck_assert_int_eq(pipe(fds), 0);
     pthread_t thread = start_on_small_stack(produce, &fds[1]);
     int result = unpack(fds[0]);
-    (void)close(fds[0]);
+    close(fds[0]);
     ck_assert_int_eq(pthread_join(thread, &failed), 0);
     return failed != NULL ? -1 : result;
 }
@@ -211,7 +211,6 @@ static int read_piece(void *context, struct bytes *ret_piece, struct error *igno
 {
     static uint8_t data[1 << 16];
     ssize_t count = read(*(int *)context, data, sizeof(data));
-    (void)ignored;
     *ret_piece = (struct bytes){data, count > 0 ? (size_t)count : 0};
     return 0;
 }
@@ -225,8 +224,8 @@ static int unpack_volume(int in_fd)
                                                           open_directory(AT_FDCWD, "links")};
     bool same = dirtree_receive(&receiving, &sent, &error) == 0 &&
                 dirtree_digest(receiving.to_fd, NULL, &stored, &error) == 0 && sent == stored;
-    (void)close(receiving.to_fd);
-    (void)close(receiving.links_fd);
+    close(receiving.to_fd);
+    close(receiving.links_fd);
     return same ? 0 : -1;
 }
 
@@ -234,19 +233,17 @@ static int unpack_layer(int in_fd)
 {
     int to_fd = open_directory(AT_FDCWD, "to");
     int result = image_unpack_archive(in_fd, to_fd, NULL, &error);
-    (void)close(to_fd);
+    close(to_fd);
     return result;
 }
 
 static int walk_move(int tree_fd)
 {
-    (void)tree_fd;
     return through_pipe(send_tree, unpack_volume);
 }
 
 static int walk_layer(int tree_fd)
 {
-    (void)tree_fd;
     return through_pipe(pack, unpack_layer);
 }
 
@@ -257,7 +254,7 @@ static int walk_step_files(int tree_fd)
     bool kept = step_files_prepare(AT_FDCWD, "tree", &error) == 0 &&
                 image_create_layer(tree_fd, fd, &layer, &error) == 0 &&
                 lseek(fd, 0, SEEK_SET) == 0 && unpack_layer(fd) == 0;
-    (void)close(fd);
+    close(fd);
     return kept ? 0 : -1;
 }
 
@@ -282,14 +279,13 @@ static int walk_backup(int tree_fd)
         dirtree_digest(restoring.to_fd, NULL, &restored, &error) == 0 && original == restored;
     repository_close(repository);
     storage_close(storage);
-    (void)close(restoring.to_fd);
-    (void)close(restoring.links_fd);
+    close(restoring.to_fd);
+    close(restoring.links_fd);
     return same ? 0 : -1;
 }
 
 static int ignore_entry(void *context, const struct source_entry *entry, struct error *ignored)
 {
-    (void)context, (void)entry, (void)ignored;
     return 0;
 }
 

@@ -25,7 +25,6 @@ static int stream_open(void *context, const struct api_https_target *target,
 {
     struct fake_https *https = &((struct rig *)context)->https;
     struct fake_stream *stream = MEM_NEW(struct fake_stream);
-    (void)error;
     *stream = (struct fake_stream){.next = https->streams, .target = *target};
     stream->target.authority = stream->texts[0] = mem_strdup(target->authority);
     stream->target.endpoint = stream->texts[1] = mem_strdup(target->endpoint);
@@ -39,19 +38,16 @@ static int stream_open(void *context, const struct api_https_target *target,
 
 static void stream_write(void *context, void *stream, struct bytes data)
 {
-    (void)context;
     buf_append_bytes(&((struct fake_stream *)stream)->input, data);
 }
 
 static size_t stream_queued_bytes(void *context, void *stream)
 {
-    (void)context, (void)stream;
     return 0;
 }
 
 static void stream_pause(void *context, void *stream, bool paused)
 {
-    (void)context;
     ((struct fake_stream *)stream)->paused = paused;
 }
 
@@ -63,7 +59,6 @@ static void stream_close(void *context, void *stream)
 
 static bool front_proxy_authority(void *context, struct buf *pem)
 {
-    (void)context;
     buf_append_text(pem, "front proxy CA\n");
     return true;
 }
@@ -131,7 +126,7 @@ static void deliver(struct rig *rig, struct fake_stream *stream)
     if (stream->is_closed || (failure == NULL && !stream->response.closes))
         return;
     if (failure != NULL)
-        (void)error_set(&error, ERROR_UNAVAILABLE, "%s", failure);
+        error_set(&error, ERROR_UNAVAILABLE, "%s", failure);
     stream_close(rig, stream);
     stream->callbacks.on_ended(stream->callbacks.user, failure != NULL ? &error : NULL);
 }

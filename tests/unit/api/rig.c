@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "shoal/problems.h"
 
 /* ---- host callbacks */
@@ -35,7 +36,7 @@ static bool host_is_busy(void *context)
 
 static void host_wake(void *context)
 {
-    (void)context; /* rig_turn() polls the deadline instead. */
+    /* rig_turn() polls the deadline instead. */
 }
 
 static void step(struct rig *rig, const struct event *event);
@@ -199,9 +200,6 @@ static int log_open_archive(void *context, const char *namespace_name, const cha
                             const struct api_log_options *options, void **ret_log,
                             struct error *error)
 {
-    (void)context;
-    (void)options;
-    (void)ret_log;
     return error_set(error, ERROR_NOT_FOUND, "cannot open %s/%s", namespace_name, archive);
 }
 
@@ -224,7 +222,6 @@ static int log_open(void *context, const uint8_t pod_uid[static 16],
                     void **ret_log, struct error *error)
 {
     struct rig *rig = context;
-    (void)pod_uid;
     if (options->container != NULL && strcmp(options->container, "main") != 0)
         return error_set(error, ERROR_NOT_FOUND, "no container %s in the pod", options->container);
     struct rig_log *log = MEM_NEW(struct rig_log);
@@ -241,8 +238,6 @@ static int log_read(void *context, void *opened, struct buf *out, size_t size_by
 {
     const struct rig *rig = context;
     struct rig_log *log = opened;
-    (void)size_bytes_max;
-    (void)error;
     if (rig->log_is_empty) {
         *ret_state = API_LOG_END;
         return 0;
@@ -257,7 +252,6 @@ static int log_read(void *context, void *opened, struct buf *out, size_t size_by
 
 static struct log_usage log_usage(void *context)
 {
-    (void)context;
     return (struct log_usage){.archives_count = 0};
 }
 
@@ -271,7 +265,6 @@ static void log_close(void *context, void *log)
 
 static void measure_prefetch(void *context, struct api_prefetch *ret_prefetch)
 {
-    (void)context;
     *ret_prefetch = (struct api_prefetch){.used_bytes = 0};
 }
 
@@ -279,7 +272,6 @@ static int image_begin(void *context, const char *namespace_name, void **ret_loa
                        struct error *error)
 {
     struct rig *rig = context;
-    (void)namespace_name;
     if (rig->loads_open_count > 0)
         return error_set(error, ERROR_UNAVAILABLE, "another image is being loaded");
     rig->loads_open_count++;
@@ -291,7 +283,6 @@ static int image_begin(void *context, const char *namespace_name, void **ret_loa
 static bool image_write(void *context, void *load, struct bytes data,
                         void (*on_writable)(void *user), void *user)
 {
-    (void)context, (void)on_writable, (void)user;
     buf_append(&((struct rig_load *)load)->data, data.data, data.size_bytes);
     return data.data[0] != '~';
 }
@@ -320,7 +311,6 @@ static void image_finish(void *context, void *finished,
 static void image_each(void *context, void (*each)(void *user, const struct api_image *image),
                        void *user)
 {
-    (void)context;
     each(user, &(struct api_image){.id = "sha256:aa",
                                    .manifest_digest = "sha256:bb",
                                    .references = "web:1",
@@ -338,14 +328,12 @@ static void measure_limits(void *context, struct limits *ret_limits)
 static void counter_each(void *context, void (*each)(void *user, const struct api_counter *counter),
                          void *user)
 {
-    (void)context;
     each(user, &(struct api_counter){"datagrams_in", "Datagrams received.", 5, false});
     each(user, &(struct api_counter){"connections", "Connections now.", 2, true});
 }
 
 static int check_certificate(void *context, const char *chain, const char *key, struct error *error)
 {
-    (void)context, (void)chain, (void)key, (void)error;
     return 0;
 }
 
@@ -353,7 +341,6 @@ static void requests_each(void *context, api_requests_visit visit, void *user)
 {
     static const uint64_t by_code[6] = {0, 0, 7, 0, 1, 0}, by_duration[12] = {5, 2, 1};
     static const uint32_t durations_ms[API_DURATIONS_COUNT] = {5, 10, 1000};
-    (void)context;
     visit(user, &(struct api_requests){.ingress = "shop/web",
                                        .host = "shop.example",
                                        .path = "/",
@@ -371,7 +358,6 @@ wall_ms_t rig_certificate_end_wall_ms;
 static bool read_validity(const char *chain, wall_ms_t *ret_begin_wall_ms,
                           wall_ms_t *ret_end_wall_ms)
 {
-    (void)chain;
     *ret_begin_wall_ms = RIG_WALL_0 - UINT64_C(80) * 86400000;
     *ret_end_wall_ms = rig_certificate_end_wall_ms;
     return true;
@@ -384,7 +370,6 @@ static void rejected_each(void *context,
                           void (*each)(void *user, const struct api_rejections *rejected),
                           void *user)
 {
-    (void)context;
     each(user, &(struct api_rejections){"datagrams", "unknown key", 3});
     each(user, &(struct api_rejections){"streams", "forged", 1});
 }
@@ -393,7 +378,7 @@ static void rejected_each(void *context,
 static void host_log(void *context, const char *text)
 {
     struct rig *rig = context;
-    (void)snprintf(rig->logged, sizeof(rig->logged), "%s", text);
+    TEXT_COPY(rig->logged, text);
 }
 
 static void host_mark(void *context, const json_t *node)
@@ -412,19 +397,16 @@ static void host_random(void *context, void *ret_data, size_t size_bytes)
 
 static bool host_await_last_requests(void *context, void (*done)(void *user), void *user)
 {
-    (void)context;
     done(user);
     return true;
 }
 
 static void host_ignore(void *context)
 {
-    (void)context;
 }
 
 static bool host_authority(void *context, struct buf *text)
 {
-    (void)context;
     buf_append_text(text, "UEVN");
     return true;
 }
@@ -478,14 +460,12 @@ static void give_key(struct rig *rig)
 static void key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
                      void *user)
 {
-    (void)context;
     each(user, 1, false);
     each(user, 2, true);
 }
 
 static void snapshots(void *context, struct api_snapshot_stats *ret_stats)
 {
-    (void)context;
     *ret_stats = (struct api_snapshot_stats){.freezes_count = 2, .frozen_ms = 1050};
 }
 
@@ -493,13 +473,11 @@ static void volume_each_stats(void *context,
                               void (*each)(void *user, const struct api_volume_stats *stats),
                               void *user)
 {
-    (void)context;
     each(user, &(struct api_volume_stats){"persistentvolumeclaims/default/data", 1000, 1500});
 }
 
 static void process(void *context, struct api_process *ret_process)
 {
-    (void)context;
     *ret_process = (struct api_process){
         .cpu_us = 1000002, .resident_bytes = 4096, .files_count = 7, .started_boot_ms = RIG_BOOT_0};
 }
@@ -507,32 +485,21 @@ static void process(void *context, struct api_process *ret_process)
 static int peer_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
                      void **ret_peer, struct error *error)
 {
-    (void)context;
-    (void)callbacks;
-    (void)ret_peer;
     return error_set(error, ERROR_UNAVAILABLE, "node %llx cannot be reached",
                      (unsigned long long)node);
 }
 
 static int peer_write(void *context, void *peer, struct bytes data, struct error *error)
 {
-    (void)context;
-    (void)peer;
-    (void)data;
     return error_set(error, ERROR_UNAVAILABLE, "no such peer");
 }
 
 static void peer_pause(void *context, void *peer, bool paused)
 {
-    (void)context;
-    (void)peer;
-    (void)paused;
 }
 
 static void peer_close(void *context, void *peer)
 {
-    (void)context;
-    (void)peer;
 }
 
 /* ---- usage: every pod has one container that uses 250m of CPU and 3 MiB */
@@ -569,7 +536,6 @@ static size_t usage_hour(void *context, const char *namespace_name, const char *
     struct rig *rig = context;
     uint32_t now_s = (uint32_t)(rig->now.wall_ms / 1000);
     size_t count = 0;
-    (void)namespace_name;
     for (uint32_t at_s = since_s + 1; at_s <= now_s && count < 3; at_s++)
         ret_points[count++] = (struct usage_point){.at_s = at_s,
                                                    .cpu_milli = name != NULL ? 7 : 8,
@@ -591,8 +557,6 @@ static struct usage usage_node(void *context)
 static json_t *usage_gpus(void *context, const char *pod_id, const char *container)
 {
     const struct rig *rig = context;
-    (void)pod_id;
-    (void)container;
     return !rig->has_gpu ? json_array()
                          : json_pack("[{s:s, s:s, s:i, s:i}]", "id", "0000:3b:00.0", "model",
                                      "A100", "utilizationPercent", 45, "memoryUsedBytes", 1024);
@@ -642,9 +606,6 @@ static struct core *new_core(const struct rig *rig, struct rig_options options)
 
 static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user;
-    (void)message;
-    (void)object;
     ASSERT(code == ERROR_NONE);
 }
 
@@ -680,7 +641,6 @@ static void report_metric(void *context, const json_t *report)
 
 static bool host_has_outdated_shim(void *context)
 {
-    (void)context;
     return false;
 }
 
@@ -726,7 +686,7 @@ static void init(struct rig *rig, struct rig_options options)
                         .log_stop_at = RIG_LINES,
                         .secrets_made_count = (uint16_t)(options.index << 12),
                         .data_key = 1};
-    (void)snprintf(rig->name, sizeof(rig->name), "n%d", options.index + 1);
+    TEXT_FORMAT(rig->name, "n%d", options.index + 1);
     effects_init(&rig->effects);
     rig->core = new_core(rig, options);
     give_key(rig);
@@ -802,7 +762,7 @@ static void tell_load(struct rig *rig)
         return;
     rig->load = NULL;
     struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_INVALID, "this is no image archive");
+    error_set(&error, ERROR_INVALID, "this is no image archive");
     load->done(load->user, "web:1\nweb:latest", buf_text(&load->data)[0] == '!' ? &error : NULL);
     image_abort(rig, load);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -77,7 +78,7 @@ static void setup(void)
     rig_init(&rig);
     send_as(NULL, "POST", "/shoal/v1/access",
             "{'name':'tenant','role':'admin','namespace':'default'}", 200);
-    (void)snprintf(tenant, sizeof(tenant), "%s", at(&response, "token"));
+    TEXT_COPY(tenant, at(&response, "token"));
 }
 
 static void teardown(void)
@@ -97,12 +98,10 @@ static struct identity first_of(const char *collection)
     send_as(NULL, "GET", collection, NULL, 200);
     const json_t *item = json_array_get(json_object_get(response.json, "items"), 0);
     ck_assert_ptr_nonnull(item);
-    (void)snprintf(found.name, sizeof(found.name), "%s", field_text(item, "metadata.name"));
-    (void)snprintf(found.uid, sizeof(found.uid), "%s", field_text(item, "metadata.uid"));
-    (void)snprintf(found.hash, sizeof(found.hash), "%s",
-                   field_text(item, "metadata.labels.pod-template-hash"));
-    (void)snprintf(found.url, sizeof(found.url), "%s/%s", collection,
-                   field_text(item, "metadata.name"));
+    TEXT_COPY(found.name, field_text(item, "metadata.name"));
+    TEXT_COPY(found.uid, field_text(item, "metadata.uid"));
+    TEXT_COPY(found.hash, field_text(item, "metadata.labels.pod-template-hash"));
+    TEXT_FORMAT(found.url, "%s/%s", collection, field_text(item, "metadata.name"));
     return found;
 }
 
@@ -160,10 +159,10 @@ START_TEST(a_replica_set_does_not_lend_its_replicas_to_a_revision)
     char body[1024];
     create_forbidden(_i);
     const struct identity owner = first_of(DEPLOYMENTS), set = first_of(SETS);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'name':'%s','labels':{'app':'w','pod-template-hash':'%s'}," OWNER
-                   "},'spec':{'replicas':2," SELECTED(SMALL) "}}",
-                   set.name, set.hash, "Deployment", owner.name, owner.uid);
+    TEXT_FORMAT(body,
+                "{'metadata':{'name':'%s','labels':{'app':'w','pod-template-hash':'%s'}," OWNER
+                "},'spec':{'replicas':2," SELECTED(SMALL) "}}",
+                set.name, set.hash, "Deployment", owner.name, owner.uid);
     /* A deleted revision is written again at once, so replace it while it has another name. */
     plant(_i == 0, "PATCH", DEPLOYMENTS "/w",
           "{'spec':{'template':{'metadata':{'labels':{'x':'y'}}}}}");
@@ -183,8 +182,8 @@ START_TEST(other_pods_do_not_become_the_replicas_of_an_orphaned_revision)
     char body[1024];
     create_forbidden(_i);
     const struct identity set = first_of(SETS);
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'p'," OWNER "}," SMALL "}",
-                   "ReplicaSet", set.name, set.uid);
+    TEXT_FORMAT(body, "{'metadata':{'name':'p'," OWNER "}," SMALL "}", "ReplicaSet", set.name,
+                set.uid);
     send_as(tenant, "POST", PODS, body, 201);
     settle();
     send_as(tenant, "DELETE", DEPLOYMENTS "/w", "{'propagationPolicy':'Orphan'}", 200);
@@ -271,7 +270,7 @@ START_TEST(an_autoscaler_cannot_wait_in_a_namespace_without_credentials)
     char editor[65];
     send_as(NULL, "DELETE", "/shoal/v1/access/tenant", NULL, 200);
     send_as(NULL, "POST", "/shoal/v1/access", "{'name':'editor','role':'edit'}", 200);
-    (void)snprintf(editor, sizeof(editor), "%s", at(&response, "token"));
+    TEXT_COPY(editor, at(&response, "token"));
     send_as(editor, "POST", AUTOSCALERS, AUTOSCALER("h", "3"), 201);
     send_as(editor, "PATCH", AUTOSCALERS "/h", "{'metadata':{'annotations':null}}", 200);
     send_as(NULL, "DELETE", "/shoal/v1/access/editor", NULL, 200);
@@ -407,11 +406,11 @@ START_TEST(a_tenant_cannot_change_a_privileged_workload)
     const bool is_privileged = _i % 2 == 0;
     const char *object = timings[_i / 2].object, *gap = strstr(object, "%s");
     char body[1024], url[256];
-    (void)snprintf(body, sizeof(body), "%.*s%s%s", (int)(gap - object), object,
-                   is_privileged ? "'hostPID':true," : "", gap + 2);
+    TEXT_FORMAT(body, "%.*s%s%s", (int)(gap - object), object,
+                is_privileged ? "'hostPID':true," : "", gap + 2);
     plant(is_privileged, "POST", timings[_i / 2].collection, body);
-    (void)snprintf(url, sizeof(url), "%s/w", timings[_i / 2].collection);
-    (void)snprintf(body, sizeof(body), "{'spec':{%s}}", timings[_i / 2].change);
+    TEXT_FORMAT(url, "%s/w", timings[_i / 2].collection);
+    TEXT_FORMAT(body, "{'spec':{%s}}", timings[_i / 2].change);
     send_as(tenant, "PATCH", url, body, is_privileged ? 403 : 200);
 }
 END_TEST
@@ -499,8 +498,7 @@ START_TEST(only_its_author_changes_how_a_node_runs_a_privileged_pod)
         plant(_i % 3 == 1, "POST", DEPLOYMENTS,
               _i % 3 == 1 ? restrictions[0].workload : WORKLOAD("", SMALL));
     const struct identity pod = first_of(PODS);
-    (void)snprintf(patch, sizeof(patch), "{'metadata':{'annotations':{%s}}}",
-                   node_annotations[_i / 3]);
+    TEXT_FORMAT(patch, "{'metadata':{'annotations':{%s}}}", node_annotations[_i / 3]);
     send_as(tenant, "PATCH", pod.url, patch, _i % 3 == 2 ? 200 : 403);
     send_as(NULL, "PATCH", pod.url, patch, 200);
 }
@@ -511,7 +509,7 @@ END_TEST
 static void grant(const char *rule)
 {
     char body[256];
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'r'},'rules':[%s]}", rule);
+    TEXT_FORMAT(body, "{'metadata':{'name':'r'},'rules':[%s]}", rule);
     send_as(NULL, "POST", RBAC "/clusterroles", body, 201);
     send_as(NULL, "POST", RBAC "/clusterrolebindings",
             "{'metadata':{'name':'r'},'roleRef':{'kind':'ClusterRole','name':'r'},"
@@ -571,10 +569,10 @@ START_TEST(the_grant_of_a_host_path_does_not_open_a_pod_with_devices)
     grant_the_disk();
     plant(true, "POST", DEPLOYMENTS, ANNOTATED("", DEVICE));
     const struct identity pod = first_of(PODS);
-    (void)snprintf(url, sizeof(url), "%s/exec?command=sh", pod.url);
+    TEXT_FORMAT(url, "%s/exec?command=sh", pod.url);
     send_as(tenant, "POST", url, NULL, 403);
     send_as(NULL, "POST", "/shoal/v1/access", "{'name':'editor','role':'edit'}", 200);
-    (void)snprintf(tenant, sizeof(tenant), "%s", at(&response, "token"));
+    TEXT_COPY(tenant, at(&response, "token"));
     send_as(tenant, "POST", url, NULL, 403);
     ck_assert_ptr_nonnull(strstr(response.text, "a host device"));
 }
@@ -719,7 +717,7 @@ START_TEST(finalizers_keep_no_more_pod_objects_than_the_quota_allows)
         const char *name =
             field_text(json_array_get(json_object_get(response.json, "items"), i), "metadata.name");
         if (strcmp(name, held.name) != 0)
-            (void)snprintf(next, sizeof(next), PODS "/%s", name);
+            TEXT_FORMAT(next, PODS "/%s", name);
     }
     send_as(tenant, "PATCH", next, HOLD, 403);
     send_as(tenant, "PATCH", held.url, "{'metadata':{'finalizers':null}}", 200);
@@ -760,7 +758,7 @@ static void note_pod_effect(const struct effect *effect)
 static void limit_slow_pods(const char *quota_spec)
 {
     char body[256];
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'q'},'spec':{%s}}", quota_spec);
+    TEXT_FORMAT(body, "{'metadata':{'name':'q'},'spec':{%s}}", quota_spec);
     send_as(NULL, "POST", QUOTAS, body, 201);
     terminating_count = running_count = 0;
     rig.on_pod_effect = note_pod_effect;
@@ -782,21 +780,18 @@ static void end_grace_periods(void)
 static void roll(int round)
 {
     char body[128];
-    (void)snprintf(body, sizeof(body), "{'spec':{'template':{'metadata':{'labels':{'r':'%d'}}}}}",
-                   round);
+    TEXT_FORMAT(body, "{'spec':{'template':{'metadata':{'labels':{'r':'%d'}}}}}", round);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", body, 200);
 }
 
 static void recreate(int round)
 {
-    (void)round;
     send_as(tenant, "DELETE", DEPLOYMENTS "/w", NULL, 200);
     send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SLOW("50m")), 201);
 }
 
 static void delete_pods(int round)
 {
-    (void)round;
     send_as(tenant, "DELETE", PODS "?gracePeriodSeconds=86400", NULL, 200);
 }
 
@@ -804,17 +799,14 @@ static void evict(int round)
 {
     char url[300], body[256];
     const struct identity pod = first_of(PODS);
-    (void)round;
-    (void)snprintf(url, sizeof(url), "%s/eviction", pod.url);
-    (void)snprintf(body, sizeof(body),
-                   "{'apiVersion':'policy/v1','kind':'Eviction','metadata':{'name':'%s'}}",
-                   pod.name);
+    TEXT_FORMAT(url, "%s/eviction", pod.url);
+    TEXT_FORMAT(body, "{'apiVersion':'policy/v1','kind':'Eviction','metadata':{'name':'%s'}}",
+                pod.name);
     send_as(tenant, "POST", url, body, 201);
 }
 
 static void scale_down_and_up(int round)
 {
-    (void)round;
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':0}}", 200);
     rig_turn(&rig, 100);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':1}}", 200);
@@ -823,7 +815,7 @@ static void scale_down_and_up(int round)
 static void scale_down_for_a_pod(int round)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'p%d'}," SLOW("50m") "}", round);
+    TEXT_FORMAT(body, "{'metadata':{'name':'p%d'}," SLOW("50m") "}", round);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':0}}", 200);
     delete_pods(round);
     send_as(tenant, "POST", PODS, body, 201);
@@ -943,14 +935,14 @@ END_TEST
 static bool reviewed_user_may_list(const char *token, const char *name, const char *namespace_name)
 {
     char body[4200];
-    (void)snprintf(body, sizeof(body), "{'spec':{'token':'%s'}}", token);
+    TEXT_FORMAT(body, "{'spec':{'token':'%s'}}", token);
     send_as(NULL, "POST", "/apis/authentication.k8s.io/v1/tokenreviews", body, 201);
     ck_assert_str_eq(at(&response, "status.user.username"), name);
     char *extra = json_dumps(field_at(response.json, "status.user.extra"), 0);
-    (void)snprintf(body, sizeof(body),
-                   "{'spec':{'user':'%s','extra':%s,'resourceAttributes':{'verb':'list',"
-                   "'resource':'pods','namespace':'%s'}}}",
-                   name, extra != NULL ? extra : "{}", namespace_name);
+    TEXT_FORMAT(body,
+                "{'spec':{'user':'%s','extra':%s,'resourceAttributes':{'verb':'list',"
+                "'resource':'pods','namespace':'%s'}}}",
+                name, extra != NULL ? extra : "{}", namespace_name);
     free(extra);
     send_as(NULL, "POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", body, 201);
     return field_true(response.json, "status.allowed");
@@ -968,7 +960,7 @@ START_TEST(a_token_review_keeps_a_token_confined)
     static const char name[] = "system:serviceaccount:default:default";
     char token[4096];
     send_as(tenant, "POST", "/api/v1/namespaces/default/serviceaccounts/default/token", "{}", 201);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
+    TEXT_COPY(token, at(&response, "status.token"));
     plant(true, "POST", RBAC "/clusterrolebindings",
           "{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'view'},"
           "'subjects':[{'kind':'ServiceAccount','name':'default','namespace':'default'}]}");
@@ -994,7 +986,7 @@ START_TEST(a_role_binding_grants_the_status_that_its_role_names)
             _i == 0 ? "{'name':'op','role':'none'}"
                     : "{'name':'op','role':'none','namespace':'default'}",
             200);
-    (void)snprintf(controller, sizeof(controller), "%s", at(&response, "token"));
+    TEXT_COPY(controller, at(&response, "token"));
     send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'2'}}}", 201);
     send_as(NULL, "POST", ROLES,
@@ -1038,7 +1030,7 @@ START_TEST(a_controller_revision_cannot_pin_an_image)
 {
     char controller[65];
     send_as(NULL, "POST", "/shoal/v1/access", "{'name':'op','role':'none'}", 200);
-    (void)snprintf(controller, sizeof(controller), "%s", at(&response, "token"));
+    TEXT_COPY(controller, at(&response, "token"));
     send_as(NULL, "POST", RBAC "/clusterroles", ROLE("r", "'controllerrevisions'"), 201);
     send_as(NULL, "POST", RBAC "/clusterrolebindings", BINDING("b", "ClusterRole", "r", "op"), 201);
     send_as(controller, "POST", REVISIONS, "{'metadata':{'name':'a'," PINNED "},'data':{}}", 403);
@@ -1053,12 +1045,12 @@ START_TEST(a_foreign_owner_does_not_hide_the_controller_of_a_pod)
     char body[1024];
     send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
     const struct identity set = first_of(SETS), pod = first_of(PODS);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'ownerReferences':[{'apiVersion':'x/v1','kind':'X','name':'x',"
-                   "'uid':'x'},{'apiVersion':'apps/v1','kind':'ReplicaSet','name':'%s','uid':'%s',"
-                   "'controller':true},{'apiVersion':'x/v1','kind':'X','name':'y',"
-                   "'uid':'01234567-89ab-cdef-0123-456789abcdef'}]}}",
-                   set.name, set.uid);
+    TEXT_FORMAT(body,
+                "{'metadata':{'ownerReferences':[{'apiVersion':'x/v1','kind':'X','name':'x',"
+                "'uid':'x'},{'apiVersion':'apps/v1','kind':'ReplicaSet','name':'%s','uid':'%s',"
+                "'controller':true},{'apiVersion':'x/v1','kind':'X','name':'y',"
+                "'uid':'01234567-89ab-cdef-0123-456789abcdef'}]}}",
+                set.name, set.uid);
     send_as(tenant, "PATCH", pod.url, body, 200);
     settle();
     send_as(tenant, "GET", PODS, NULL, 200);

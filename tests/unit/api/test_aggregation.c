@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -30,7 +31,7 @@ static bool is_down, is_hanging;
 static void submit(const char *method, const char *url, const char *body, int status)
 {
     char text[2048];
-    (void)snprintf(text, sizeof(text), "%s", body);
+    TEXT_COPY(text, body);
     for (char *at = text; (at = strchr(at, '\'')) != NULL;)
         *at = '"';
     response_free(&response);
@@ -48,10 +49,10 @@ static json_t *metric_list(bool of_pods)
 {
     json_t *items = json_array();
     for (size_t i = 0; i < (of_pods ? json_array_size(pod_names) : 1); i++)
-        (void)json_array_append_new(
-            items,
-            json_pack("{s:{s:s}, s:s}", "describedObject", "name",
-                      field_text(json_array_get(pod_names, i), "metadata.name"), "value", value));
+        json_array_append_new(items,
+                              json_pack("{s:{s:s}, s:s}", "describedObject", "name",
+                                        field_text(json_array_get(pod_names, i), "metadata.name"),
+                                        "value", value));
     return json_pack("{s:o}", "items", items);
 }
 
@@ -67,7 +68,7 @@ static void serve(const struct fake_request *request, struct fake_response *answ
                                   "{\"name\":\"things\",\"kind\":\"Thing\",\"verbs\":[\"get\"]}]}",
                                   0, NULL);
     } else {
-        (void)snprintf(head, sizeof(head), "%s%s", request->head, request->body);
+        TEXT_FORMAT(head, "%s%s", request->head, request->body);
         *answer = reply;
         if (value != NULL)
             answer->json = metric_list(strstr(request->target, "/pods/") != NULL);
@@ -86,7 +87,7 @@ static void setup(void)
            201);
     submit("POST", API_SERVICES, API_SERVICE("v1", "example.com"), 201);
     submit("POST", "/shoal/v1/access", "{'name':'ann','role':'edit'}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     rig_turn(&rig, 1000);
 }
 
@@ -234,7 +235,7 @@ END_TEST
 START_TEST(the_reader_role_grants_one_config_map)
 {
     submit("POST", "/shoal/v1/access", "{'name':'bob','role':'none'}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     ck_assert_int_eq(ask_as_ann("", CONFIG_MAPS "/" CONFIG), 403);
     submit("POST", RBAC "/namespaces/kube-system/rolebindings",
            "{'metadata':{'name':'b'},'subjects':[{'kind':'User','name':'bob'}],"
@@ -258,7 +259,7 @@ START_TEST(a_list_by_name_shows_nothing_else)
     char url[256];
     submit("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
     submit("POST", "/shoal/v1/access", "{'name':'bob','role':'none'}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     submit("POST", RBAC "/clusterroles",
            "{'metadata':{'name':'r'},'rules':[{'apiGroups':['*'],'resources':['*'],"
            "'verbs':['list'],'resourceNames':['absent']}]}",
@@ -270,8 +271,8 @@ START_TEST(a_list_by_name_shows_nothing_else)
     pass_seconds(2);
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        (void)snprintf(url, sizeof(url), "/api%s/%s/%s?fieldSelector=metadata.name%%3Dabsent",
-                       kind->group[0] != '\0' ? "s" : "", kind->api_version, kind->plural);
+        TEXT_FORMAT(url, "/api%s/%s/%s?fieldSelector=metadata.name%%3Dabsent",
+                    kind->group[0] != '\0' ? "s" : "", kind->api_version, kind->plural);
         const int status = ask_as_ann("", url);
         ck_assert_msg(status == 200 && json_array_size(field_at(response.json, "items")) == 0,
                       "%s: %.300s", url, response.text);
@@ -308,10 +309,10 @@ static const struct {
 START_TEST(an_autoscaler_follows_an_adapter)
 {
     char autoscaler[1024];
-    (void)snprintf(autoscaler, sizeof(autoscaler),
-                   "{'metadata':{'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1',"
-                   "'kind':'Deployment','name':'web'},'maxReplicas':5,'metrics':[{'type':%s}]}}",
-                   metrics[_i].metric);
+    TEXT_FORMAT(autoscaler,
+                "{'metadata':{'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1',"
+                "'kind':'Deployment','name':'web'},'maxReplicas':5,'metrics':[{'type':%s}]}}",
+                metrics[_i].metric);
     value = metrics[_i].value;
     submit("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
     pass_seconds(2);
@@ -407,17 +408,17 @@ START_TEST(custom_targets_get_the_usage_of_their_own_pods)
     pass_seconds(2);
     for (int i = 0; i < 2; i++) {
         const char name = (char)('a' + i);
-        (void)snprintf(body, sizeof(body), "{'metadata':{'name':'%c'},'spec':{'size':1}}", name);
+        TEXT_FORMAT(body, "{'metadata':{'name':'%c'},'spec':{'size':1}}", name);
         submit("POST", FLEETS, body, 201);
-        (void)snprintf(url, sizeof(url), FLEETS "/%c/status", name);
-        (void)snprintf(body, sizeof(body), "{\"status\":{\"pods\":\"app=%c\"}}", name);
+        TEXT_FORMAT(url, FLEETS "/%c/status", name);
+        TEXT_FORMAT(body, "{\"status\":{\"pods\":\"app=%c\"}}", name);
         patch_fleet(url, body);
-        (void)snprintf(body, sizeof(body),
-                       "{'metadata':{'name':'%c'},'spec':{'scaleTargetRef':{'apiVersion':"
-                       "'fleet.example/v1','kind':'Fleet','name':'%c'},'maxReplicas':3}}",
-                       name, name);
+        TEXT_FORMAT(body,
+                    "{'metadata':{'name':'%c'},'spec':{'scaleTargetRef':{'apiVersion':"
+                    "'fleet.example/v1','kind':'Fleet','name':'%c'},'maxReplicas':3}}",
+                    name, name);
         submit("POST", AUTOSCALERS, body, 201);
-        (void)snprintf(url, sizeof(url), PODS "?labelSelector=app%%3D%c", name);
+        TEXT_FORMAT(url, PODS "?labelSelector=app%%3D%c", name);
         submit("GET", url, "", 200);
         const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
         ck_assert(model_uid_parse(field_text(pod, "metadata.uid"), usages[i].pod_uid));
@@ -440,12 +441,12 @@ START_TEST(an_autoscaler_is_no_administrator_to_a_policy)
         "request.userInfo.username == \\'root\\'",
         "authorizer.group(\\'\\').resource(\\'nodes\\').check(\\'update\\').allowed()"};
     char policy[1024];
-    (void)snprintf(policy, sizeof(policy),
-                   "{'metadata':{'name':'p'},'spec':{'matchConstraints':{'resourceRules':[{"
-                   "'operations':['UPDATE'],'apiGroups':['*'],'apiVersions':['*'],'resources':"
-                   "['fleets/scale']}]},'validations':[{'expression':'%s','messageExpression':"
-                   "'request.userInfo.username'}]}}",
-                   exemptions[_i]);
+    TEXT_FORMAT(policy,
+                "{'metadata':{'name':'p'},'spec':{'matchConstraints':{'resourceRules':[{"
+                "'operations':['UPDATE'],'apiGroups':['*'],'apiVersions':['*'],'resources':"
+                "['fleets/scale']}]},'validations':[{'expression':'%s','messageExpression':"
+                "'request.userInfo.username'}]}}",
+                exemptions[_i]);
     value = "30";
     define_fleets();
     submit("POST", ADMISSION "/validatingadmissionpolicies", policy, 201);
@@ -466,7 +467,7 @@ END_TEST
 static int create_as_ann(const char *body)
 {
     char text[1024];
-    (void)snprintf(text, sizeof(text), "%s", body);
+    TEXT_COPY(text, body);
     for (char *at = text; (at = strchr(at, '\'')) != NULL;)
         *at = '"';
     response_free(&response);

@@ -20,7 +20,6 @@ static const struct error *outcome;
 static void post(void *context, const char *url, struct bytes body,
                  void (*done)(void *user, const struct error *error), void *user)
 {
-    (void)context;
     buf_printf(&posted, "%s %.*s\n", url, (int)body.size_bytes, (const char *)body.data);
     done(user, outcome);
 }

@@ -7,6 +7,7 @@
 #include "api/audit.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -27,7 +28,6 @@ static char token[65];
 
 static void take_record(void *context, bool is_rejected, struct bytes line)
 {
-    (void)context;
     ck_assert_ptr_eq(memchr(line.data, '\n', line.size_bytes), line.data + line.size_bytes - 1);
     ck_assert_int_eq(json_array_append_new(
                          records, json_loadb((const char *)line.data, line.size_bytes, 0, NULL)),
@@ -53,9 +53,9 @@ static void start(const char *text)
     api_start_audit(rig.api, &(struct api_audit){.policy = policy, .write = take_record});
     send_as_root("POST", "/shoal/v1/access",
                  "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}");
-    (void)strncat(token, at(&response, "token"), sizeof(token) - 1);
+    strncat(token, at(&response, "token"), sizeof(token) - 1);
     send_as_root("POST", SECRETS, SECRET);
-    (void)json_array_clear(records);
+    json_array_clear(records);
 }
 
 static void teardown(void)
@@ -85,7 +85,7 @@ static void expect_record(const char *members)
         ck_assert_msg(json_is_null(value) ? field_at(record, path) == NULL
                                           : json_equal(field_at(record, path), value),
                       "%s differs in %s", path, found);
-    (void)json_array_remove(records, 0);
+    json_array_remove(records, 0);
 }
 
 START_TEST(the_default_records_secrets_exec_writes_and_denials)
@@ -129,11 +129,11 @@ START_TEST(the_default_names_new_credentials_and_the_holders_of_tokens)
     send_as_root("POST", "/shoal/v1/access", "{\"name\":\"ed\",\"role\":\"edit\"}");
     expect_record("{'annotations':{'authorization.k8s.io/decision':'allow',"
                   "'shoal.dev/credential':'edit * ed'}}");
-    (void)snprintf(editor, sizeof(editor), "%s", at(&response, "token"));
+    TEXT_COPY(editor, at(&response, "token"));
     ask_as(&rig, editor, "", "POST", "/api/v1/namespaces/default/serviceaccounts/default/token",
            "{}", &response);
     expect_record("{'responseStatus.code':201}");
-    (void)snprintf(borrowed, sizeof(borrowed), "%s", at(&response, "status.token"));
+    TEXT_COPY(borrowed, at(&response, "status.token"));
     ask_as(&rig, borrowed, "", "GET", SECRETS "/vault", NULL, &response);
     expect_record("{'annotations':{'authorization.k8s.io/decision':'forbid',"
                   "'shoal.dev/token-creator':'ed'}}");
@@ -304,7 +304,7 @@ START_TEST(rules_match_as_in_kubernetes)
         ask_as(&rig, token, "", "GET", paths[i], NULL, &response);
         ck_assert_msg((json_array_size(records) > 0) == (rules[_i].matches[i] == 'y'), "%s: %s",
                       rules[_i].rule, paths[i]);
-        (void)json_array_clear(records);
+        json_array_clear(records);
     }
 }
 END_TEST

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
@@ -23,11 +24,11 @@ static void expect(const char *method, const char *url, const char *body, int st
 static void write_ingress(const char *method, const char *url, const char *auth_url, int status)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"nginx.ingress.kubernetes.io/"
-                   "auth-url\":\"%s\"}},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"a\","
-                   "\"port\":{\"number\":1}}}}}",
-                   auth_url);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"nginx.ingress.kubernetes.io/"
+                "auth-url\":\"%s\"}},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"a\","
+                "\"port\":{\"number\":1}}}}}",
+                auth_url);
     expect(method, url, body, status);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "client.h"
 
@@ -22,22 +23,20 @@ static uint64_t tenant;
 
 static void serve(const struct fake_request *request, struct fake_response *response)
 {
-    (void)snprintf(seen, sizeof(seen), "%s via %s ca=%s: %s %s %s", request->server->authority,
-                   request->server->endpoint, request->server->ca_pem, request->method,
-                   request->target, request->body);
+    TEXT_FORMAT(seen, "%s via %s ca=%s: %s %s %s", request->server->authority,
+                request->server->endpoint, request->server->ca_pem, request->method,
+                request->target, request->body);
     *response = reply;
 }
 
 static void on_done(void *user, const struct call_result *result)
 {
-    (void)user;
     done_count++;
     if (result->error != NULL)
-        (void)snprintf(outcome, sizeof(outcome), "%s", result->error->message);
+        TEXT_COPY(outcome, result->error->message);
     else
-        (void)snprintf(outcome, sizeof(outcome), "%u %.*s", result->status,
-                       (int)result->body.size_bytes,
-                       result->body.data != NULL ? (const char *)result->body.data : "");
+        TEXT_FORMAT(outcome, "%u %.*s", result->status, (int)result->body.size_bytes,
+                    result->body.data != NULL ? (const char *)result->body.data : "");
 }
 
 static struct call *start(const char *config)

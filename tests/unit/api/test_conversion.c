@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -55,7 +56,6 @@ static void serve(const struct fake_request *request, struct fake_response *repl
 
 static void hang(const struct fake_request *request, struct fake_response *reply)
 {
-    (void)request, (void)reply;
 }
 
 /* ---- Requests */
@@ -73,8 +73,7 @@ call(const char *method, const char *url, const char *type, int status, const ch
         body.data[i] = body.data[i] == '`' ? '"' : body.data[i];
     struct rig_connection connection;
     char header[100];
-    (void)snprintf(header, sizeof(header), "Content-Type: %s\r\n",
-                   type != NULL ? type : "application/json");
+    TEXT_FORMAT(header, "Content-Type: %s\r\n", type != NULL ? type : "application/json");
     response_free(&response);
     rig_connect(&rig, &connection);
     put_request(&connection, method, url, header, buf_text(&body));
@@ -207,8 +206,8 @@ START_TEST(a_watch_selects_by_the_fields_of_its_version)
     POST(V1, 201, "{metadata: {name: a}, spec: {color: red}}");
     POST(V1, 201, "{metadata: {name: b}, spec: {color: tan}}");
     GET(V1, 200);
-    (void)snprintf(query, sizeof(query), "&fieldSelector=spec.paint%%3Dred&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(query, "&fieldSelector=spec.paint%%3Dred&resourceVersion=%s",
+                at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &resumed, V2, query, "");
     watcher_open(&rig, &watch, V2, "&fieldSelector=spec.paint%3Dred", "");
     expect_events(&watch, "ADDED red;");
@@ -400,7 +399,7 @@ START_TEST(a_user_cannot_skip_a_policy_by_using_up_their_calls)
     struct buf webhooks = BUF_INIT;
     char header[200];
     POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`edit`}");
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", at(&response, "token"));
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", at(&response, "token"));
     POST(V1, 201, "{metadata: {name: a}}");
     POST(ADMISSION "/validatingadmissionpolicies", 201,
          "{metadata: {name: p}, spec: {paramKind: {apiVersion: example.com/v2, kind: Widget}, "

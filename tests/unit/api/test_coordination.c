@@ -7,6 +7,7 @@
 
 #include "../core/existing_object.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "events/events_internal.h"
 #include "model/object/status_register.h"
@@ -92,11 +93,10 @@ static void choose(const char *plural)
 {
     for (int i = 0; i == 0 || core_coordinator(rig.core, key) != PEER_NODE; i++) {
         ck_assert_int_lt(i, 100);
-        (void)snprintf(name, sizeof(name), "x%d", i);
-        (void)snprintf(key, sizeof(key), "%s/default/%s", plural, name);
+        TEXT_FORMAT(name, "x%d", i);
+        TEXT_FORMAT(key, "%s/default/%s", plural, name);
     }
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/default/%s/%s?fieldManager=test", plural,
-                   name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/default/%s/%s?fieldManager=test", plural, name);
 }
 
 static void setup(void)
@@ -198,25 +198,24 @@ START_TEST(a_grant_and_a_change_of_trust_do_not_both_succeed)
     struct rig_connection connection;
     const bool grants = _i % 2 == 0;
     for (int i = 0; i == 0 || core_coordinator(rig.core, key) != PEER_NODE; i++) {
-        (void)snprintf(name, sizeof(name), "x%d", i);
-        (void)snprintf(key, sizeof(key), "namespaces//%s", name);
+        TEXT_FORMAT(name, "x%d", i);
+        TEXT_FORMAT(key, "namespaces//%s", name);
     }
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\"}}", name);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\"}}", name);
     expect("POST", "/api/v1/namespaces", JSON, body, 201);
     run(500);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"annotations\":{"
-                   "\"shoal.dev/used-by\":\"%s\"},\"name\":\"%s\"}}",
-                   grants ? "administrators" : "tenants", name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"annotations\":{"
+                "\"shoal.dev/used-by\":\"%s\"},\"name\":\"%s\"}}",
+                grants ? "administrators" : "tenants", name);
     step_peer(&(struct event){.kind = EVENT_REQUEST,
                               .request = {.id = 1,
                                           .verb = CORE_APPLY,
                                           .key = key,
                                           .body = {(const uint8_t *)body, strlen(body)}}},
               false);
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/pods", name);
-    (void)snprintf(body, sizeof(body), "{\"name\":\"e\",\"role\":\"edit\",\"namespace\":\"%s\"}",
-                   name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%s/pods", name);
+    TEXT_FORMAT(body, "{\"name\":\"e\",\"role\":\"edit\",\"namespace\":\"%s\"}", name);
     begin(&connection, "POST", grants ? "/shoal/v1/access" : url, JSON,
           grants ? body
                  : "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostPID\":true,\"containers\":[{"
@@ -235,8 +234,8 @@ START_TEST(an_outdated_resource_version_is_a_conflict)
     char body[200];
     const char *format = formats[_i][2], *mark = strchr(format, '@');
     create();
-    (void)snprintf(body, sizeof(body), "%.*s%s%s", (int)(mark - format), format,
-                   at(&response, "metadata.resourceVersion"), mark + 1);
+    TEXT_FORMAT(body, "%.*s%s%s", (int)(mark - format), format,
+                at(&response, "metadata.resourceVersion"), mark + 1);
     write_unseen();
     expect(formats[_i][0], url, formats[_i][1], body, 409);
     ck_assert_str_eq(at(&response, "reason"), "Conflict");
@@ -248,7 +247,7 @@ START_TEST(an_object_that_only_its_coordinator_has_exists)
     char body[100];
     expect("GET", url, "", "", 404);
     write_unseen();
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\"}}", name);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\"}}", name);
     if (_i == 0)
         expect("GET", url, "", "", 200);
     else if (_i == 1)
@@ -275,7 +274,7 @@ START_TEST(an_apply_can_insist_on_its_coordinator)
 {
     struct rig_connection connection;
     char insisting[250];
-    (void)snprintf(insisting, sizeof(insisting), "%s&coordinated=true", url);
+    TEXT_FORMAT(insisting, "%s&coordinated=true", url);
     peer_is_silent = true;
     begin(&connection, "PATCH", insisting, APPLY, "{apiVersion: v1, kind: ConfigMap}");
     run(500);
@@ -322,17 +321,16 @@ static void create_service(void)
     }
     run(500);
     expect("GET", url, "", "", 200);
-    (void)snprintf(version, sizeof(version), "%s", at(&response, "metadata.resourceVersion"));
-    (void)snprintf(status_url, sizeof(status_url), "/api/v1/namespaces/default/services/%s/status",
-                   name);
+    TEXT_COPY(version, at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(status_url, "/api/v1/namespaces/default/services/%s/status", name);
 }
 
 /* Starts a patch of the Service or of its status. An empty `precondition` is none. */
 static void begin_patch(struct rig_connection *connection, bool of_status, const char *precondition)
 {
     char body[200];
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"resourceVersion\":\"%s\"%s", precondition,
-                   of_status ? "}," CONDITION "}" : "," LABEL "}}");
+    TEXT_FORMAT(body, "{\"metadata\":{\"resourceVersion\":\"%s\"%s", precondition,
+                of_status ? "}," CONDITION "}" : "," LABEL "}}");
     begin(connection, "PATCH", of_status ? status_url : url, MERGE, body);
 }
 
@@ -371,14 +369,14 @@ START_TEST(a_status_that_only_the_coordinator_has_is_a_conflict)
     create_service();
     if (_i >= 3) /* After the handover, a write is proposed without a fetch. */
         run(30000);
-    (void)snprintf(body, sizeof(body), "{\"object\":\"%s\"," CONDITION "}", key);
+    TEXT_FORMAT(body, "{\"object\":\"%s\"," CONDITION "}", key);
     step_peer(&(struct event){.kind = EVENT_REQUEST,
                               .request = {.id = 1,
                                           .verb = CORE_APPLY,
                                           .key = status_key,
                                           .body = {(const uint8_t *)body, strlen(body)}}},
               false);
-    (void)snprintf(body, sizeof(body), "%.*s%s%s", (int)(mark - format), format, version, mark + 1);
+    TEXT_FORMAT(body, "%.*s%s%s", (int)(mark - format), format, version, mark + 1);
     expect(formats[_i % 3][0], url, formats[_i % 3][1], body, 409);
     assert_written(false, true);
 }
@@ -392,7 +390,6 @@ static struct buf forwarded;
 static int tunnel_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
                        void **ret_peer, struct error *error)
 {
-    (void)context, (void)error;
     ck_assert_uint_eq(node, PEER_NODE);
     tunnel = *callbacks;
     *ret_peer = &tunnel;
@@ -401,7 +398,6 @@ static int tunnel_open(void *context, uint64_t node, const struct api_peer_callb
 
 static int tunnel_write(void *context, void *handle, struct bytes data, struct error *error)
 {
-    (void)context, (void)handle, (void)error;
     buf_append(&forwarded, data.data, data.size_bytes);
     return 0;
 }
@@ -412,14 +408,14 @@ static void create_quota(uint64_t node)
 {
     char body[100];
     for (int i = 0; i == 0 || core_coordinator(rig.core, key) != node; i++) {
-        (void)snprintf(name, sizeof(name), "n%d", i);
-        (void)snprintf(key, sizeof(key), "namespaces//%s", name);
+        TEXT_FORMAT(name, "n%d", i);
+        TEXT_FORMAT(key, "namespaces//%s", name);
     }
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\"}}", name);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\"}}", name);
     expect("POST", "/api/v1/namespaces", JSON, body, 201);
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/resourcequotas", name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%s/resourcequotas", name);
     expect("POST", url, JSON, "{metadata: {name: q}, spec: {hard: {secrets: 1}}}", 201);
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/secrets", name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%s/secrets", name);
 }
 
 START_TEST(concurrent_writes_do_not_share_the_last_unit_of_a_quota)
@@ -440,7 +436,7 @@ START_TEST(only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace)
     rig.host.peers.open = tunnel_open;
     rig.host.peers.write = tunnel_write;
     create_quota(PEER_NODE);
-    (void)snprintf(other, sizeof(other), "/api/v1/namespaces/%s/configmaps", name);
+    TEXT_FORMAT(other, "/api/v1/namespaces/%s/configmaps", name);
     expect("POST", other, JSON, "{metadata: {name: a}}", 201);
     begin(&connection, "POST", url, JSON "User-Agent: tool/1\r\n", "{metadata: {name: a}}");
     ck_assert_ptr_nonnull(strstr(buf_text(&forwarded), "User-Agent: tool/1\r\n"));
@@ -448,7 +444,7 @@ START_TEST(only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace)
     api_flush(rig.api);
     finish(&connection, 1, 502);
     /* A plain apply is checked locally if the coordinator does not respond. */
-    (void)snprintf(other, sizeof(other), "%s/a?fieldManager=test", url);
+    TEXT_FORMAT(other, "%s/a?fieldManager=test", url);
     begin(&connection, "PATCH", other, APPLY, "{apiVersion: v1, kind: Secret}");
     tunnel.on_closed(tunnel.context, NULL);
     api_flush(rig.api);
@@ -462,7 +458,6 @@ END_TEST
 
 static void tunnel_close(void *context, void *handle)
 {
-    (void)context, (void)handle;
 }
 
 /* Sends the forwarded request to this node, which acts as the holder. */
@@ -492,10 +487,10 @@ static void create_event_namespace(void)
     rig.host.peers.write = tunnel_write;
     rig.host.peers.close = tunnel_close;
     for (int i = 0; i == 0 || holders_of(rig.api, name).nodes[0] != PEER_NODE; i++)
-        (void)snprintf(name, sizeof(name), "n%d", i);
-    (void)snprintf(body, sizeof(body), "{metadata: {name: %s}}", name);
+        TEXT_FORMAT(name, "n%d", i);
+    TEXT_FORMAT(body, "{metadata: {name: %s}}", name);
     expect("POST", "/api/v1/namespaces", JSON, body, 201);
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/events", name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%s/events", name);
 }
 
 START_TEST(an_event_is_not_missing_because_its_holder_is_slow)
@@ -503,7 +498,7 @@ START_TEST(an_event_is_not_missing_because_its_holder_is_slow)
     struct rig_connection connection;
     char event[220];
     create_event_namespace();
-    (void)snprintf(event, sizeof(event), "%s/e", url);
+    TEXT_FORMAT(event, "%s/e", url);
     begin(&connection, "GET", event, "", "");
     buf_clear(&forwarded);
     run(2500);
@@ -519,8 +514,7 @@ START_TEST(a_write_of_an_event_survives_a_fault_of_its_holder)
     struct rig_connection connection;
     char body[200];
     create_event_namespace();
-    (void)snprintf(body, sizeof(body), "{metadata: {name: e}, involvedObject: {namespace: %s}}",
-                   name);
+    TEXT_FORMAT(body, "{metadata: {name: e}, involvedObject: {namespace: %s}}", name);
     begin(&connection, "POST", url, JSON, body);
     if (_i == RESPONSE_IS_LOST)
         serve_forwarded(false);
@@ -560,18 +554,17 @@ static void request_unseen(enum core_verb verb, const char *at, const char *body
 static void define_unseen(void)
 {
     for (int i = 0; i == 0 || core_coordinator(rig.core, key) != PEER_NODE; i++) {
-        (void)snprintf(name, sizeof(name), "x%d", i);
-        (void)snprintf(key, sizeof(key), "customresourcedefinitions.apiextensions.k8s.io//%s.a.io",
-                       name);
+        TEXT_FORMAT(name, "x%d", i);
+        TEXT_FORMAT(key, "customresourcedefinitions.apiextensions.k8s.io//%s.a.io", name);
     }
-    (void)snprintf(definition, sizeof(definition),
-                   "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":"
-                   "\"CustomResourceDefinition\",\"metadata\":{\"name\":\"%s.a.io\"},\"spec\":{"
-                   "\"group\":\"a.io\",\"names\":{\"kind\":\"X\",\"listKind\":\"XList\",\"plural\":"
-                   "\"%s\",\"singular\":\"x\"},\"scope\":\"Cluster\",\"versions\":[{\"name\":"
-                   "\"v1\",\"served\":true,\"storage\":true}]}}",
-                   name, name);
-    (void)snprintf(url, sizeof(url), "/apis/a.io/v1/%s", name);
+    TEXT_FORMAT(definition,
+                "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":"
+                "\"CustomResourceDefinition\",\"metadata\":{\"name\":\"%s.a.io\"},\"spec\":{"
+                "\"group\":\"a.io\",\"names\":{\"kind\":\"X\",\"listKind\":\"XList\",\"plural\":"
+                "\"%s\",\"singular\":\"x\"},\"scope\":\"Cluster\",\"versions\":[{\"name\":"
+                "\"v1\",\"served\":true,\"storage\":true}]}}",
+                name, name);
+    TEXT_FORMAT(url, "/apis/a.io/v1/%s", name);
     request_unseen(CORE_CREATE, key, definition);
 }
 

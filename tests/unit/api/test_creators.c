@@ -7,6 +7,7 @@
 #include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -46,8 +47,8 @@ static struct token token_in_response(void)
     struct token token;
     buf_auto_t text = BUF_INIT;
     base64_decode(at(&response, "data.token"), &text);
-    (void)snprintf(token.text, sizeof(token.text), "%s%s%s", buf_text(&text),
-                   at(&response, "token"), at(&response, "status.token"));
+    TEXT_FORMAT(token.text, "%s%s%s", buf_text(&text), at(&response, "token"),
+                at(&response, "status.token"));
     ck_assert_str_ne(token.text, "");
     return token;
 }
@@ -138,7 +139,7 @@ END_TEST
 static void copy_credential(const char *name, struct buf *body)
 {
     char key[100];
-    (void)snprintf(key, sizeof(key), "accesses.shoal.dev//%s", name);
+    TEXT_FORMAT(key, "accesses.shoal.dev//%s", name);
     struct store_object object = existing_object(rig.core, key);
     buf_append(body, object.body.data, object.body.size_bytes);
 }
@@ -222,7 +223,7 @@ START_TEST(a_chain_cannot_outgrow_its_record)
     struct token last = bob;
     char body[100];
     for (int i = 1; i <= 8; i++) {
-        (void)snprintf(body, sizeof(body), ADMIN_OF_SHOP("u%d"), i);
+        TEXT_FORMAT(body, ADMIN_OF_SHOP("u%d"), i);
         call(&last, "POST", ACCESS, body, i < 8 ? 200 : 403);
         last = i < 8 ? token_in_response() : last;
     }

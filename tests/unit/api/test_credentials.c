@@ -6,6 +6,7 @@
 
 #include "../core/existing_object.h"
 #include "api_internal.h"
+#include "base/text.h"
 #include "client.h"
 
 #define ACCESS  "/shoal/v1/access"
@@ -40,9 +41,8 @@ static int as(const char *token, const char *method, const char *url, const char
 static void give(const char *name, const char *role, const char *namespace_name, char token[65])
 {
     char body[200];
-    (void)snprintf(body, sizeof(body),
-                   "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\",\"ttlSeconds\":60}", name,
-                   role, namespace_name);
+    TEXT_FORMAT(body, "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\",\"ttlSeconds\":60}",
+                name, role, namespace_name);
     again("POST", ACCESS, body, 200);
     ck_assert_uint_eq(strlen(at(&response, "token")), 64);
     memcpy(token, at(&response, "token"), 65);
@@ -199,10 +199,10 @@ START_TEST(tenants_cannot_hold_all_connections)
     char tokens[4][65], name[] = "user0", request[256];
     for (size_t i = 0; i < 4; i++, name[4]++) {
         give(name, "view", namespaces[i], tokens[i]);
-        (void)snprintf(request, sizeof(request),
-                       "POST " REVIEWS
-                       " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: 9\r\n\r\n",
-                       tokens[i]);
+        TEXT_FORMAT(request,
+                    "POST " REVIEWS
+                    " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: 9\r\n\r\n",
+                    tokens[i]);
         for (size_t j = 0; j < counts[i]; j++) {
             rig_connect_as(&rig, &held[i][j], RIG_GUARDED);
             rig_put(&held[i][j], request, strlen(request));
@@ -468,7 +468,7 @@ START_TEST(a_revoked_or_expired_credential_is_rejected_and_its_watches_close)
     ck_assert_int_eq(as(first, "GET", PODS, NULL), 200);
     ck_assert_int_eq(as(second, "GET", PODS, NULL), 200);
     for (int turn = 0; turn < 2; turn++) {
-        (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", first);
+        TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", first);
         rig_connect_as(&rig, &watch, RIG_GUARDED);
         put_request(&watch, "GET", PODS "?watch=true", header, "");
         rig_turn(&rig, 1000);
@@ -495,10 +495,9 @@ START_TEST(a_request_does_not_outlast_its_credential_by_withholding_its_body)
     char token[65], head[256];
     struct rig_connection slow;
     give("bob", "admin", "", token);
-    (void)snprintf(head, sizeof(head),
-                   "POST " ACCESS
-                   " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n",
-                   token, strlen(body));
+    TEXT_FORMAT(
+        head, "POST " ACCESS " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n",
+        token, strlen(body));
     rig_connect_as(&rig, &slow, RIG_GUARDED);
     rig_put(&slow, head, strlen(head));
     again("POST", ACCESS "/bob/token", NULL, 200);
@@ -521,10 +520,9 @@ START_TEST(a_forbidden_request_gets_its_403_although_credentials_change_before_i
     char token[65], head[256];
     struct rig_connection slow;
     give("bob", "view", "", token);
-    (void)snprintf(head, sizeof(head),
-                   "POST " ACCESS
-                   " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n",
-                   token, strlen(body));
+    TEXT_FORMAT(
+        head, "POST " ACCESS " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n",
+        token, strlen(body));
     rig_connect_as(&rig, &slow, RIG_GUARDED);
     rig_put(&slow, head, strlen(head));
     give("carol", "view", "", token);
@@ -544,7 +542,7 @@ START_TEST(a_reused_channel_closes_when_its_credential_is_revoked)
     char token[65], header[200];
     struct rig_connection channel;
     give("bob", "view", "", token);
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", token);
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", token);
     rig_connect_as(&rig, &channel, RIG_GUARDED);
     put_request(&channel, "GET", "/api", header, "");
     again("DELETE", ACCESS "/bob", NULL, 200);
@@ -573,9 +571,9 @@ START_TEST(a_response_before_the_end_of_the_body_announces_the_close)
     char token[65], request[256];
     struct rig_connection channel;
     give("bob", "view", "", token);
-    (void)snprintf(
-        request, sizeof(request),
-        "POST " PODS " HTTP/1.1\r\nAuthorization: Bearer %s0\r\nContent-Length: 9\r\n\r\n", token);
+    TEXT_FORMAT(request,
+                "POST " PODS " HTTP/1.1\r\nAuthorization: Bearer %s0\r\nContent-Length: 9\r\n\r\n",
+                token);
     rig_connect_as(&rig, &channel, RIG_GUARDED);
     rig_put(&channel, request, strlen(request));
     ck_assert_ptr_nonnull(strstr(buf_text(&channel.output), "Connection: close\r\n"));
@@ -727,7 +725,7 @@ START_TEST(as_editor_of_only_lowers_a_role)
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         struct rig_connection connection;
         char header[64];
-        (void)snprintf(header, sizeof(header), "Shoal-User: %s\r\n", table[i].user);
+        TEXT_FORMAT(header, "Shoal-User: %s\r\n", table[i].user);
         rig_connect_as(&rig, &connection, RIG_PEER);
         put_request(&connection, "GET", table[i].path, header, "");
         response_free(&response);
@@ -753,8 +751,7 @@ START_TEST(self_subject_access_review)
     char token[65], body[300];
     give("shop", "edit", "shop", token);
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
-        (void)snprintf(body, sizeof(body), "{\"spec\":{\"resourceAttributes\":{%s}}}",
-                       table[i].attributes);
+        TEXT_FORMAT(body, "{\"spec\":{\"resourceAttributes\":{%s}}}", table[i].attributes);
         ck_assert_int_eq(as(token, "POST", REVIEWS, body), 201);
         const json_t *status = json_object_get(response.json, "status");
         ck_assert_msg(json_is_true(json_object_get(status, "allowed")) == table[i].allowed, "%s",

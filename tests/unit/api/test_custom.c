@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -66,7 +67,7 @@ static void define(const char *plural, const char *kind, const char *scope, cons
                    int status)
 {
     char url[200];
-    (void)snprintf(url, sizeof(url), DEFINITIONS "/%s.example.com?fieldManager=test", plural);
+    TEXT_FORMAT(url, DEFINITIONS "/%s.example.com?fieldManager=test", plural);
     call("PATCH", url, APPLY, status,
          "spec: {group: example.com, scope: %s, names: {plural: %s, kind: %s}, versions: ["
          "{name: v1beta1, served: true, schema: &schema {openAPIV3Schema: {type: object, "
@@ -365,7 +366,7 @@ START_TEST(the_dependents_of_a_custom_owner_are_collected)
          at(&response, "metadata.uid"));
     settle();
     GET(CONFIGMAPS "/c", 200);
-    (void)snprintf(url, sizeof(url), "%s/a", owners);
+    TEXT_FORMAT(url, "%s/a", owners);
     DELETE(url);
     settle();
     GET(CONFIGMAPS "/c", 404);
@@ -416,7 +417,7 @@ START_TEST(a_role_covers_a_custom_resource_only_by_a_grant)
     char token[512];
     define_widgets();
     POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`admin`,`namespace`:`default`}");
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     ck_assert_int_eq(ask_as_tenant(token, "POST", RBAC "/namespaces/default/rolebindings",
                                    "{metadata: {name: all}, roleRef: {kind: ClusterRole, name: "
                                    "cluster-admin}, subjects: [{kind: User, name: ann}]}"),
@@ -473,8 +474,7 @@ START_TEST(patterns_match_as_in_go)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char field[200];
-        (void)snprintf(field, sizeof(field), "color: {type: string, pattern: '%s'}",
-                       cases[i].pattern);
+        TEXT_FORMAT(field, "color: {type: string, pattern: '%s'}", cases[i].pattern);
         define("widgets", "Widget", "Namespaced", field, i == 0 ? 201 : 200);
         POST(WIDGETS "?dryRun=All", cases[i].matches ? 201 : 422,
              "{metadata: {name: a}, spec: {color: '%s'}}", cases[i].text);
@@ -515,8 +515,7 @@ START_TEST(a_malformed_definition_from_a_peer_is_harmless)
                                         "\"x-kubernetes-list-map-keys\":[1]}},\"required\":1}},"
                                         "\"served\":true,\"storage\":true}]}"};
     char body[1000];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"widgets.example.com\"},\"spec\":%s}", specs[_i]);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"widgets.example.com\"},\"spec\":%s}", specs[_i]);
     rig_store(&rig, "customresourcedefinitions.apiextensions.k8s.io//widgets.example.com", body);
     GET(DEFINITIONS, 200);
     GET("/openapi/v3/apis/example.com/v1", _i == 2 ? 200 : 404);
@@ -533,7 +532,7 @@ START_TEST(only_an_administrator_may_skip_the_schema)
          "{metadata: {name: r, labels: {rbac.authorization.k8s.io/aggregate-to-edit: "
          "'true'}}, " WIDGET_RULES("create") "}");
     POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`admin`,`namespace`:`default`}");
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     ck_assert_int_eq(ask_as_tenant(token, "POST", WIDGETS, large), 422);
     ck_assert_int_eq(ask_as_tenant(token, "POST", WIDGETS "?schemaValidation=Ignore", large), 403);
     POST(WIDGETS "?schemaValidation=Strict", 422, "%s", large);

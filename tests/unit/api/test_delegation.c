@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define RBAC          "/apis/rbac.authorization.k8s.io/v1"
@@ -57,10 +58,9 @@ static int as_user(const char *method, const char *url, const char *body)
 static void log_in(const char *role, const char *namespace_name)
 {
     char body[200];
-    (void)snprintf(body, sizeof(body), "{'name':'u','role':'%s','namespace':'%s'}", role,
-                   namespace_name);
+    TEXT_FORMAT(body, "{'name':'u','role':'%s','namespace':'%s'}", role, namespace_name);
     again("POST", "/shoal/v1/access", body, 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
 }
 
 static void setup(void)
@@ -142,7 +142,7 @@ START_TEST(users_grant_only_what_they_hold)
     char body[1000];
     log_in(grants[_i].role, grants[_i].confined_to);
     if (grants[_i].held != NULL) {
-        (void)snprintf(body, sizeof(body), ROLE("held", "%s"), grants[_i].held);
+        TEXT_FORMAT(body, ROLE("held", "%s"), grants[_i].held);
         again("POST", CLUSTER_ROLES, body, 201);
         again("POST", grants[_i].held_at, BIND("held", "held"), 201);
     }

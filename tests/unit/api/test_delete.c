@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
@@ -40,7 +41,7 @@ START_TEST(collection_delete_honors_selectors)
 {
     char body[200];
     for (int i = 0; i < 40; i++) { /* More than one batch. */
-        (void)snprintf(body, sizeof(body), CONFIGMAP("c%d", "%s"), i, i % 4 == 0 ? "a" : "b");
+        TEXT_FORMAT(body, CONFIGMAP("c%d", "%s"), i, i % 4 == 0 ? "a" : "b");
         again("POST", CONFIGMAPS, body, 201);
     }
     again("DELETE", CONFIGMAPS "?labelSelector=tier%3Da&dryRun=All", NULL, 200);
@@ -71,9 +72,9 @@ START_TEST(delete_honors_the_requested_grace_period)
         rig_turn(&rig, 1000);
         ck_assert_uint_eq(count(PODS), 1);
         const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-        (void)snprintf(url, sizeof(url), PODS "/%s%s",
-                       json_string_value(json_object_get(json_object_get(pod, "metadata"), "name")),
-                       cases[i].query);
+        TEXT_FORMAT(url, PODS "/%s%s",
+                    json_string_value(json_object_get(json_object_get(pod, "metadata"), "name")),
+                    cases[i].query);
         again("DELETE", url, cases[i].body, 200);
         ck_assert_uint_eq(rig.stopped_grace_ms, cases[i].grace_ms);
     }
@@ -142,8 +143,8 @@ START_TEST(an_object_that_owns_itself_does_not_wait_for_itself)
 {
     char body[400];
     again("POST", CONFIGMAPS, CONFIGMAP("c", "a"), 201);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(
+        body,
         "{\"metadata\":{\"name\":\"c\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
         "\"kind\":\"ConfigMap\",\"name\":\"c\",\"uid\":\"%s\"}]}}",
         json_string_value(json_object_get(json_object_get(response.json, "metadata"), "uid")));

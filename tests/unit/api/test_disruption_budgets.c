@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -57,8 +58,8 @@ static void evict(bool ready, const char *query, int status)
     const json_t *items = json_object_get(response.json, "items");
     for (size_t i = 0; i < json_array_size(items); i++)
         if (is_ready(json_array_get(items, i)) == ready)
-            (void)snprintf(url, sizeof(url), PODS "/%s/eviction%s",
-                           field_text(json_array_get(items, i), "metadata.name"), query);
+            TEXT_FORMAT(url, PODS "/%s/eviction%s",
+                        field_text(json_array_get(items, i), "metadata.name"), query);
     again("POST", url, EVICTION, status);
 }
 

@@ -6,6 +6,7 @@
 
 #include "../core/existing_object.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
 
@@ -191,7 +192,7 @@ START_TEST(a_late_pod_gives_its_workload_a_new_revision)
     request("GET", DEPLOYMENTS, NULL, 200); /* A get would wait for the peer. */
     const json_t *item = json_array_get(json_object_get(response.json, "items"), 0);
     ck_assert_ptr_nonnull(item);
-    (void)snprintf(listed, sizeof(listed), "%s", field_text(item, "metadata.resourceVersion"));
+    TEXT_COPY(listed, field_text(item, "metadata.resourceVersion"));
     watcher_open(&rig, &workloads, DEPLOYMENTS, "", "");
     json_decref(watcher_take(&workloads, NULL));
     deliver(&late);
@@ -361,11 +362,11 @@ static json_t *list_and_watch(const char *selector, size_t count, const struct b
 {
     struct rig_connection selective;
     char text[128];
-    (void)snprintf(text, sizeof(text), PODS "?labelSelector=%s", selector);
+    TEXT_FORMAT(text, PODS "?labelSelector=%s", selector);
     request("GET", text, NULL, 200);
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), count);
-    (void)snprintf(text, sizeof(text), "&labelSelector=%s&resourceVersion=%s", selector,
-                   field_text(response.json, "metadata.resourceVersion"));
+    TEXT_FORMAT(text, "&labelSelector=%s&resourceVersion=%s", selector,
+                field_text(response.json, "metadata.resourceVersion"));
     watcher_open(&rig, &selective, PODS, text, "");
     if (change != NULL)
         deliver(change);

@@ -8,6 +8,7 @@
 #include "api/token.h"
 #include "api_internal.h"
 #include "base/base64.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -47,15 +48,14 @@ static int as(const char *bearer, const char *method, const char *url, const cha
 
 static void keep_token(const char *field)
 {
-    (void)snprintf(token, sizeof(token), "%s", at(&response, field));
+    TEXT_COPY(token, at(&response, field));
 }
 
 static void set_level(const char *value)
 {
     char body[200];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"labels\":{\"pod-security.kubernetes.io/enforce\":%s}}}",
-                   value);
+    TEXT_FORMAT(body, "{\"metadata\":{\"labels\":{\"pod-security.kubernetes.io/enforce\":%s}}}",
+                value);
     response_free(&response);
     ask(&rig, "PATCH", "/api/v1/namespaces/default", "application/merge-patch+json", body,
         &response);
@@ -76,7 +76,7 @@ static void setup(void)
     rig_init(&rig);
     again("POST", "/shoal/v1/access",
           "{\"name\":\"tenant\",\"role\":\"admin\",\"namespace\":\"default\"}", 200);
-    (void)snprintf(tenant, sizeof(tenant), "%s", at(&response, "token"));
+    TEXT_COPY(tenant, at(&response, "token"));
     again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"robot\"}}", 201);
 }
 
@@ -102,7 +102,7 @@ static void mint(int way)
     } else {
         ck_assert_int_eq(as(tenant, "POST", SECRETS, TOKEN_SECRET), 201);
         base64_decode(at(&response, "data.token"), &decoded);
-        (void)snprintf(token, sizeof(token), "%s", buf_text(&decoded));
+        TEXT_COPY(token, buf_text(&decoded));
     }
     buf_fini(&decoded);
 }
@@ -401,7 +401,7 @@ END_TEST
 static void become(const char *rules)
 {
     char body[600];
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"r\"},\"rules\":[%s]}", rules);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"r\"},\"rules\":[%s]}", rules);
     again("POST", RBAC "/clusterroles", body, 201);
     set_level("\"privileged\"");
     again("POST", RBAC "/clusterrolebindings", BINDING("r", ROBOT, "r"), 201);
@@ -456,7 +456,7 @@ static void take_pod_token(const char *name)
                                         .pod_uid = model_uid_format(rig.pod_uid, uid),
                                         .expires_wall_s = rig.now.wall_ms / 1000 + 3607};
     ck_assert(token_issue(rig.api, &claims, "", &text));
-    (void)snprintf(token, sizeof(token), "%s", buf_text(&text));
+    TEXT_COPY(token, buf_text(&text));
     buf_fini(&text);
 }
 

@@ -28,8 +28,6 @@ const struct core_member *__wrap_core_next_member(struct core_members_walk *walk
 
 static void ignore(void *user, const struct exchange_result *result)
 {
-    (void)user;
-    (void)result;
 }
 
 void __wrap_exchange_run(struct exchange *exchange, uint64_t timeout_ms, exchange_done done,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backends/cache.h"
+#include "base/text.h"
 #include "client.h"
 
 #define EVENTS "/api/v1/namespaces/default/events"
@@ -181,7 +182,7 @@ START_TEST(events_are_read_like_objects)
         json_object_get(json_array_get(json_object_get(response.json, "items"), 0), "metadata"),
         "name")));
     char url[400];
-    (void)snprintf(url, sizeof(url), EVENTS "/%s", name);
+    TEXT_FORMAT(url, EVENTS "/%s", name);
     free(name);
     again("GET", url, NULL, 200);
     ck_assert_str_eq(at(&response, "kind"), "Event");
@@ -224,7 +225,7 @@ START_TEST(a_watch_misses_no_event_in_a_burst)
     rig_put(&connection, request, strlen(request));
     rig_turn(&rig, 10);
     for (int i = 0; i < 120; i++) {
-        (void)snprintf(name, sizeof(name), "d%03d", i);
+        TEXT_FORMAT(name, "d%03d", i);
         api_object_event(rig.api, &(struct api_object_event){.kind = &model_kind_deployment,
                                                              .namespace_name = "default",
                                                              .name = name,
@@ -236,7 +237,7 @@ START_TEST(a_watch_misses_no_event_in_a_burst)
     for (int i = 0; i < 3; i++)
         rig_turn(&rig, 400);
     for (int i = 0; i < 120; i++) {
-        (void)snprintf(name, sizeof(name), "\"name\":\"d%03d\"", i);
+        TEXT_FORMAT(name, "\"name\":\"d%03d\"", i);
         ck_assert_msg(strstr(buf_text(&connection.output), name) != NULL, "%s is missing", name);
     }
     rig_hang_up(&connection);
@@ -259,7 +260,7 @@ END_TEST
 static void patch(const char *url, const char *type, const char *body, int status)
 {
     char content_type[64];
-    (void)snprintf(content_type, sizeof(content_type), "application/%s", type);
+    TEXT_FORMAT(content_type, "application/%s", type);
     response_free(&response);
     ask(&rig, "PATCH", url, content_type, body, &response);
     ck_assert_msg(response.status == status, "%s: %d\n%s", body, response.status, response.text);
@@ -313,7 +314,7 @@ END_TEST
 static void record(const char *namespace_name, int number)
 {
     char name[24];
-    (void)snprintf(name, sizeof(name), "d%04d", number);
+    TEXT_FORMAT(name, "d%04d", number);
     api_object_event(rig.api, &(struct api_object_event){.kind = &model_kind_deployment,
                                                          .namespace_name = namespace_name,
                                                          .name = name,
@@ -355,7 +356,7 @@ START_TEST(a_flood_of_writes_does_not_fill_the_cache)
     if (_i == 1)
         ck_assert_str_eq(reasons(EVENTS), ""); /* The cache now follows the namespace. */
     for (int i = 0; i < 1500; i++) {
-        (void)snprintf(key, sizeof(key), "events/default/e%d", i);
+        TEXT_FORMAT(key, "events/default/e%d", i);
         (void)text_table_put(&cache->objects,
                              &(struct text_object){.key = key, .text = text, .version = 1},
                              rig.now.boot_ms);

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -33,8 +34,6 @@ static void post(void *context, const char *url, struct bytes body,
                  void (*done)(void *user, const struct error *error), void *user)
 {
     json_auto_t *json = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
-    (void)context;
-    (void)url;
     JSON_ARRAY_FOREACH (alert, field_at(json, "alerts"))
         buf_printf(&messages, "%c%s ",
                    strcmp(field_text(alert, "status"), "firing") == 0 ? '+' : '-',
@@ -149,9 +148,8 @@ static void replace_pod(void)
 {
     char url[128];
     again("GET", PODS, NULL, 200);
-    (void)snprintf(
-        url, sizeof(url), PODS "/%s",
-        field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
+    TEXT_FORMAT(url, PODS "/%s",
+                field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
     again("DELETE", url, NULL, 200);
     take_new_pod();
 }
@@ -283,10 +281,10 @@ END_TEST
 static void add_cronjob(const char *schedule, const char *more, const char *more_of_job)
 {
     char body[1024];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"schedule\":\"%s\",%s\"jobTemplate\":"
-                   "{\"spec\":{%s" TEMPLATE "}}}}",
-                   schedule, more, more_of_job);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"schedule\":\"%s\",%s\"jobTemplate\":"
+                "{\"spec\":{%s" TEMPLATE "}}}}",
+                schedule, more, more_of_job);
     again("POST", CRONJOBS, body, 201);
 }
 
@@ -348,11 +346,11 @@ START_TEST(a_manual_run_ends_the_problem)
     char job[1024];
     rig.pods_become = &fails;
     add_cronjob("1 0 * * *", "", ONCE);
-    (void)snprintf(job, sizeof(job),
-                   "{\"metadata\":{\"name\":\"retry\",\"ownerReferences\":[{\"apiVersion\":\"batch/"
-                   "v1\",\"kind\":\"CronJob\",\"name\":\"c\",\"uid\":\"%s\"}]},\"spec\":{" TEMPLATE
-                   "}}",
-                   at(&response, "metadata.uid"));
+    TEXT_FORMAT(job,
+                "{\"metadata\":{\"name\":\"retry\",\"ownerReferences\":[{\"apiVersion\":\"batch/"
+                "v1\",\"kind\":\"CronJob\",\"name\":\"c\",\"uid\":\"%s\"}]},\"spec\":{" TEMPLATE
+                "}}",
+                at(&response, "metadata.uid"));
     run(HOUR_S);
     EXPECT_PROBLEMS(FAILING " ");
     rig.pods_become = &succeeds;

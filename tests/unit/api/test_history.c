@@ -5,6 +5,7 @@
 
 #include "api/history.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -206,7 +207,7 @@ START_TEST(a_flood_displaces_only_the_warnings_of_its_namespace)
     memset(message, '\1', sizeof(message) - 1); /* Each takes six bytes in JSON. */
     message[sizeof(message) - 1] = '\0';
     for (int i = 0; i < 1000; i++) {
-        (void)snprintf(name, sizeof(name), "%0230d", i);
+        TEXT_FORMAT(name, "%0230d", i);
         warn("default", name, NULL, message);
     }
     ck_assert_uint_eq(count_at(WARNINGS "&namespace=default&for=Pod/oldest"), 0);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -136,9 +137,9 @@ START_TEST(the_root_ca_is_restored)
     again("DELETE", SHOP ROOT_CA, NULL, 200);
     again("GET", SHOP ROOT_CA, NULL, 200);
     ck_assert_str_eq(certificate(), "PEM");
-    (void)json_object_set_new(response.json, "data", json_pack("{s:s}", "ca.crt", "forged"));
-    (void)json_object_set_new(json_object_get(response.json, "metadata"), "labels",
-                              json_pack("{s:s}", "a", "b"));
+    json_object_set_new(response.json, "data", json_pack("{s:s}", "ca.crt", "forged"));
+    json_object_set_new(json_object_get(response.json, "metadata"), "labels",
+                        json_pack("{s:s}", "a", "b"));
     char body[1000] = "";
     (void)json_dumpb(response.json, body, sizeof(body) - 1, 0);
     again("PUT", SHOP ROOT_CA, body, 200);
@@ -232,7 +233,7 @@ START_TEST(the_uid_of_kube_system_identifies_the_cluster)
 {
     char uid[64];
     again("GET", "/api/v1/namespaces/kube-system", NULL, 200);
-    (void)snprintf(uid, sizeof(uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(uid, at(&response, "metadata.uid"));
     ck_assert_uint_eq(strlen(uid), 36);
     again("GET", CORE, NULL, 200);
     ck_assert_str_ne(at(&response, "metadata.uid"), uid);

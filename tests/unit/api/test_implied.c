@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -80,7 +81,7 @@ START_TEST(shown_defaults_can_be_written_back)
     ck_assert_str_eq(field_text(pod, "spec.dnsPolicy"), "ClusterFirst");
     ck_assert(field_true(pod, "spec.enableServiceLinks"));
     char url[200];
-    (void)snprintf(url, sizeof(url), PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_FORMAT(url, PODS "/%s", field_text(pod, "metadata.name"));
     write_back(url); /* The first write stores the pod. */
     write_back(url);
 

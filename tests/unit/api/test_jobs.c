@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -42,14 +43,14 @@ static void request(const char *method, const char *url, const char *body, int s
 static void write_job(const char *method, const char *fields, int status)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body), "{metadata: {name: a}, spec: {%s, " TEMPLATE "}}", fields);
+    TEXT_FORMAT(body, "{metadata: {name: a}, spec: {%s, " TEMPLATE "}}", fields);
     request(method, strcmp(method, "POST") == 0 ? JOBS : JOBS "/a", body, status);
 }
 
 static void write_status(const char *fields, int status)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body), "{metadata: {name: a}, status: {%s}}", fields);
+    TEXT_FORMAT(body, "{metadata: {name: a}, status: {%s}}", fields);
     request("PUT", JOBS "/a/status", body, status);
 }
 

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
 #include "model/object/reseal.h"
@@ -96,7 +97,7 @@ END_TEST
 static void issue(const char *body, char ret_token[static TOKEN_BYTES])
 {
     again("POST", ACCOUNT_TOKEN, body, 201);
-    (void)snprintf(ret_token, TOKEN_BYTES, "%s", at(&response, "status.token"));
+    snprintf(ret_token, TOKEN_BYTES, "%s", at(&response, "status.token"));
 }
 
 static int status_with(const char *token)
@@ -114,17 +115,17 @@ static const char *verified_issuer(const char *token)
     ck_assert_int_eq(jwt_keys_parse(response.json, &keys, &ERROR_INIT), 0);
     (void)jwt_verify(&keys, token, &claims);
     jwt_keys_fini(&keys);
-    (void)snprintf(issuer, sizeof(issuer), "%s", field_text(claims, "iss"));
+    TEXT_COPY(issuer, field_text(claims, "iss"));
     return issuer;
 }
 
 static void name_issuer(const char *namespace_name, const char *url, int status)
 {
     char path[64], body[256];
-    (void)snprintf(path, sizeof(path), "/api/v1/namespaces/%s", namespace_name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"annotations\":{\"shoal.dev/service-account-issuer\":\"%s\"}}}",
-                   url);
+    TEXT_FORMAT(path, "/api/v1/namespaces/%s", namespace_name);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"annotations\":{\"shoal.dev/service-account-issuer\":\"%s\"}}}",
+                url);
     response_free(&response);
     ask(&rig, "PATCH", path, "application/merge-patch+json", body, &response);
     ck_assert_msg(response.status == status, "%s", response.text);
@@ -167,8 +168,7 @@ static void begin_overlap(void)
 {
     char body[64];
     again("POST", KEYS, "{\"action\":\"install\"}", 200);
-    (void)snprintf(body, sizeof(body), "{\"action\":\"use\",\"id\":%d}",
-                   (int)field_number(response.json, "id", 0));
+    TEXT_FORMAT(body, "{\"action\":\"use\",\"id\":%d}", (int)field_number(response.json, "id", 0));
     again("POST", KEYS, body, 200);
     for (int i = 0; i < 3; i++) {
         again("POST", KEYS, "{\"action\":\"overlap\"}", 200);
@@ -233,8 +233,7 @@ START_TEST(an_old_cluster_key_is_a_problem)
 {
     char body[64];
     again("POST", KEYS, "{\"action\":\"install\"}", 200);
-    (void)snprintf(body, sizeof(body), "{\"action\":\"use\",\"id\":%d}",
-                   (int)field_number(response.json, "id", 0));
+    TEXT_FORMAT(body, "{\"action\":\"use\",\"id\":%d}", (int)field_number(response.json, "id", 0));
     again("POST", KEYS, body, 200);
     again("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "an old cluster key is still accepted"));
@@ -317,7 +316,6 @@ END_TEST
 
 static bool other_authority(void *context, struct buf *text)
 {
-    (void)context;
     buf_append_text(text, "TkVX");
     return true;
 }
@@ -327,7 +325,6 @@ static size_t authorities_count;
 static bool counted_authorities(void *context, struct buf *text)
 {
     buf_auto_t pem = BUF_INIT;
-    (void)context;
     for (size_t i = 0; i < authorities_count; i++)
         buf_append_text(&pem, "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n");
     base64_encode(bytes_of_buf(&pem), text);
@@ -356,9 +353,8 @@ START_TEST(new_authorities_raise_the_resource_version)
         before = strtoull(at(&response, "metadata.resourceVersion"), NULL, 10);
     }
     char body[200];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"kube-root-ca.crt\",\"resourceVersion\":\"%llu\"}}",
-                   before);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"kube-root-ca.crt\",\"resourceVersion\":\"%llu\"}}",
+                before);
     if (_i < 2)
         again("PUT", url, body, 200);
 }

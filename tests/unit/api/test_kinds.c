@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -119,7 +120,7 @@ START_TEST(a_replica_can_be_labeled_after_its_class_is_deleted)
     again("DELETE", CLASSES "/c", NULL, 200);
     again("GET", PODS, NULL, 200);
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-    (void)snprintf(url, sizeof(url), PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_FORMAT(url, PODS "/%s", field_text(pod, "metadata.name"));
     response_free(&response);
     ask(&rig, "PATCH", url, "application/merge-patch+json",
         json_of("{'metadata':{'labels':{'x':'y'}}}"), &response);
@@ -165,8 +166,8 @@ static void as_user(const char *method, const char *url, const char *body, int s
 static void grant(const char *verb, const char *names)
 {
     char body[600];
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(
+        body,
         "{'rules':[{'verbs':['*'],'apiGroups':['*'],'resources':['certificatesigningrequests','*/"
         "status','*/approval']},"
         "{'verbs':['%s'],'apiGroups':['*'],'resources':['signers'],'resourceNames':['%s']}]}",
@@ -177,7 +178,7 @@ static void grant(const char *verb, const char *names)
 static void make_request(void)
 {
     again("POST", "/shoal/v1/access", "{'name':'u','role':'none'}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     again("POST", RBAC "/clusterroles", "{'metadata':{'name':'r'}}", 201);
     again("POST", RBAC "/clusterrolebindings",
           "{'metadata':{'name':'r'},'subjects':[{'kind':'User','name':'u'}],'roleRef':{'kind':'"
@@ -244,7 +245,7 @@ END_TEST
 START_TEST(a_namespace_administrator_cannot_forge_a_revision)
 {
     again("POST", "/shoal/v1/access", "{'name':'u','role':'admin','namespace':'default'}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     as_user("GET", REVISIONS, NULL, 200);
     as_user("POST", REVISIONS, REVISION("'data':{}"), 403);
 }

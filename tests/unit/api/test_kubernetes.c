@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -370,7 +371,7 @@ START_TEST(an_older_version_is_translated)
         "{\"spec\":{\"behavior\":{\"scaleDown\":{\"stabilizationWindowSeconds\":7}}}}";
     struct response told;
     char url[128];
-    (void)snprintf(url, sizeof(url), "%s/web", v1);
+    TEXT_FORMAT(url, "%s/web", v1);
     EXPECT(&rig, "POST", v1, body, 201, &told);
     ck_assert_str_eq(at(&told, "apiVersion"), "autoscaling/v1");
     ck_assert_ptr_nonnull(strstr(told.text, "\"targetCPUUtilizationPercentage\":60"));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define LEASES       "/apis/coordination.k8s.io/v1/namespaces/default/leases"
@@ -59,8 +60,8 @@ static void patch(const char *url, const char *type, const char *body, int statu
 static const char *update(const char *holder)
 {
     static char body[400];
-    (void)snprintf(body, sizeof(body), LEASE("a", "%s", 15, "%s"),
-                   at(&response, "metadata.resourceVersion"), holder);
+    TEXT_FORMAT(body, LEASE("a", "%s", 15, "%s"), at(&response, "metadata.resourceVersion"),
+                holder);
     return body;
 }
 
@@ -124,10 +125,10 @@ START_TEST(names_and_holders_can_exceed_the_limits_of_a_register)
     memset(name, 'n', sizeof(name) - 1);
     for (char last = 'a'; last <= 'b'; last++) {
         name[sizeof(name) - 2] = last;
-        (void)snprintf(body, sizeof(body), LEASE("%s", "%s", 15, ""), name, name);
+        TEXT_FORMAT(body, LEASE("%s", "%s", 15, ""), name, name);
         again("POST", LEASES, body, 201);
     }
-    (void)snprintf(url, sizeof(url), LEASES "/%s", name);
+    TEXT_FORMAT(url, LEASES "/%s", name);
     again("GET", url, NULL, 200);
     ck_assert_str_eq(at(&response, "spec.holderIdentity"), name);
     ck_assert_uint_eq(count(LEASES), 2);
@@ -192,7 +193,7 @@ START_TEST(a_race_has_one_winner)
     ck_assert_int_eq(race("POST", LEASES, "", LEASE("a", "x", 15, ""), LEASE("a", "y", 15, "")),
                      201 + 409);
     again("GET", LEASES "/a", NULL, 200);
-    (void)snprintf(first, sizeof(first), "%s", update("me"));
+    TEXT_COPY(first, update("me"));
     ck_assert_int_eq(race("PUT", LEASES "/a", "", first, update("you")), 200 + 409);
     ck_assert_int_eq(race("PATCH", LEASES "/a", "Content-Type: " MERGE_PATCH "\r\n",
                           "{\"metadata\":{\"labels\":{\"a\":\"1\"}}}",
@@ -222,7 +223,7 @@ START_TEST(a_lease_without_an_object_gets_one)
     again("GET", LEASES "/a", NULL, 200);
     ck_assert_str_eq(at(&response, "metadata.resourceVersion"), "1");
     ck_assert_int_eq(number("spec", "leaseDurationSeconds"), 5);
-    (void)snprintf(uid, sizeof(uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(uid, at(&response, "metadata.uid"));
     patch(LEASES "/a", MERGE_PATCH, "{\"metadata\":{\"labels\":{\"k\":\"v\"}}}", 200);
     ck_assert_str_eq(at(&response, "metadata.labels.k"), "v");
     ck_assert_str_eq(at(&response, "metadata.uid"), uid);
@@ -245,8 +246,8 @@ START_TEST(a_watch_reports_changes_made_anywhere)
     char url[200];
     again("POST", LEASES, LEASE("gone", "me", 15, ""), 201);
     again("GET", LEASES, NULL, 200);
-    (void)snprintf(url, sizeof(url), LEASES "?watch=1&allowWatchBookmarks=true&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(url, LEASES "?watch=1&allowWatchBookmarks=true&resourceVersion=%s",
+                at(&response, "metadata.resourceVersion"));
     write_register("leases/default/gone", CORE_REGISTER_DELETE);
     rig_connect(&rig, &watch);
     put_request(&watch, "GET", url, "", "");
@@ -269,8 +270,8 @@ START_TEST(a_watch_from_an_unknown_version_expires)
 {
     char url[200];
     again("GET", PODS, NULL, 200);
-    (void)snprintf(url, sizeof(url), LEASES "?watch=1&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(url, LEASES "?watch=1&resourceVersion=%s",
+                at(&response, "metadata.resourceVersion"));
     again("GET", url, NULL, 200);
     ck_assert_str_eq(at(&response, "object.reason"), "Expired");
 }
@@ -291,10 +292,10 @@ START_TEST(a_lease_is_deleted_with_its_owner_or_namespace)
 {
     char body[400];
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 0), 201);
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"a\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
-                   "\"kind\":\"Deployment\",\"name\":\"web\",\"uid\":\"%s\"}]}}",
-                   at(&response, "metadata.uid"));
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"a\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+                "\"kind\":\"Deployment\",\"name\":\"web\",\"uid\":\"%s\"}]}}",
+                at(&response, "metadata.uid"));
     again("POST", LEASES, body, 201);
     ck_assert_uint_eq(count(LEASES), 1);
     again("DELETE", DEPLOYMENTS "/web", NULL, 200);
@@ -333,7 +334,7 @@ START_TEST(an_update_without_a_version_cannot_take_a_held_lease)
 {
     char first[32];
     again("POST", LEASES, LEASE("a", "me", 2, ""), 201);
-    (void)snprintf(first, sizeof(first), "%s", token());
+    TEXT_COPY(first, token());
     again("PUT", LEASES "/a", LEASE("a", "you", 2, ""), 409);
     ck_assert_ptr_nonnull(strstr(at(&response, "message"), "held by me for at most another"));
     rig_turn(&rig, 2100);
@@ -418,7 +419,7 @@ START_TEST(a_stuck_disk_causes_a_timeout)
     char length[32];
     rig.disk_is_slow = true;
     rig_connect(&rig, &connection);
-    (void)snprintf(length, sizeof(length), "%zu\r\n\r\n", sizeof(body) - 1);
+    TEXT_FORMAT(length, "%zu\r\n\r\n", sizeof(body) - 1);
     rig_put(&connection, request, sizeof(request) - 1);
     rig_put(&connection, length, strlen(length));
     rig_put(&connection, body, sizeof(body) - 1);

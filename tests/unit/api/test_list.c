@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "changes/notes.h"
 #include "model/encoding/json_field.h"
 #include "read/remainders.h"
@@ -27,10 +28,9 @@ static void again(const char *method, const char *url, const char *body, int sta
 static void write_role(const char *method, int number, const char *tier)
 {
     char url[128], body[128];
-    (void)snprintf(url, sizeof(url), method[1] == 'U' ? ROLES "/r%02d" : ROLES, number);
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"r%02d\",\"labels\":{\"tier\":\"%s\"}}}", number,
-                   tier);
+    TEXT_FORMAT(url, method[1] == 'U' ? ROLES "/r%02d" : ROLES, number);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"r%02d\",\"labels\":{\"tier\":\"%s\"}}}", number,
+                tier);
     again(method, url, body, method[1] == 'U' ? 200 : 201);
 }
 
@@ -54,7 +54,7 @@ static json_t *item(size_t index)
 
 static void next_url(char url[static 512])
 {
-    (void)snprintf(url, 512, ROLES "?limit=7&continue=%s", at(&response, "metadata.continue"));
+    snprintf(url, 512, ROLES "?limit=7&continue=%s", at(&response, "metadata.continue"));
 }
 
 START_TEST(a_list_is_read_page_by_page)
@@ -62,15 +62,14 @@ START_TEST(a_list_is_read_page_by_page)
     char url[512] = ROLES "?limit=7", name[16], revision[32] = "";
     for (int page = 0; page < 3; page++) {
         again("GET", url, NULL, 200);
-        (void)snprintf(name, sizeof(name), "r%02d", page * 7);
+        TEXT_FORMAT(name, "r%02d", page * 7);
         ck_assert_str_eq(field_text(item(0), "metadata.name"), name);
         ck_assert_uint_eq(json_array_size(field_at(response.json, "items")), page < 2 ? 7 : 6);
         ck_assert_int_eq(field_number(response.json, "metadata.remainingItemCount", -1),
                          20 - 7 * (page + 1));
         ck_assert_int_eq(at(&response, "metadata.continue")[0] != '\0', page < 2);
         if (page == 0)
-            (void)snprintf(revision, sizeof(revision), "%s",
-                           at(&response, "metadata.resourceVersion"));
+            TEXT_COPY(revision, at(&response, "metadata.resourceVersion"));
         ck_assert_str_eq(at(&response, "metadata.resourceVersion"), revision);
         next_url(url);
     }
@@ -144,12 +143,12 @@ START_TEST(a_tenant_drops_only_its_own_remainders)
                    "{\"apiVersion\":\"v1\",\"data\":{\"a\":\"%*s\"},\"kind\":\"ConfigMap\","
                    "\"metadata\":{\"name\":\"c%02d\",\"namespace\":\"default\"}}",
                    _i == 0 ? 1 : 900000, "", i);
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%02d", i);
+        TEXT_FORMAT(key, "configmaps/default/c%02d", i);
         rig_store(&rig, key, buf_text(&body));
     }
     again("POST", "/shoal/v1/access",
           "{\"name\":\"t\",\"role\":\"view\",\"namespace\":\"default\"}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     again("GET", ROLES "?limit=7", NULL, 200);
     next_url(url);
     rig_turn(&rig, 5);
@@ -165,9 +164,8 @@ START_TEST(a_token_gives_no_access_to_another_collection)
 {
     char url[512];
     again("GET", ROLES "?limit=7", NULL, 200);
-    (void)snprintf(url, sizeof(url),
-                   "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/roles?continue=%s",
-                   at(&response, "metadata.continue"));
+    TEXT_FORMAT(url, "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/roles?continue=%s",
+                at(&response, "metadata.continue"));
     again("GET", url, NULL, 200);
     ck_assert_ptr_null(item(0));
 }
@@ -181,21 +179,19 @@ START_TEST(a_token_reveals_no_pod_of_another_namespace)
     size_t count = 0;
     for (int i = 0; i < 16; i++) {
         char body[128], uid[33] = "";
-        (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/pods",
-                       i % 2 == 0 ? "default" : "kube-public");
-        (void)snprintf(body, sizeof(body),
-                       "{\"metadata\":{\"name\":\"p%d\"},\"spec\":{\"containers\":"
-                       "[{\"name\":\"c\",\"image\":\"i\"}]}}",
-                       i);
+        TEXT_FORMAT(url, "/api/v1/namespaces/%s/pods", i % 2 == 0 ? "default" : "kube-public");
+        TEXT_FORMAT(body,
+                    "{\"metadata\":{\"name\":\"p%d\"},\"spec\":{\"containers\":"
+                    "[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                    i);
         again("POST", url, body, 201);
-        (void)snprintf(uid, sizeof(uid), "%.8s", at(&response, "metadata.uid"));
+        TEXT_FORMAT(uid, "%.8s", at(&response, "metadata.uid"));
         if (i % 2 == 1)
-            (void)json_array_append_new(others, json_string(uid));
+            json_array_append_new(others, json_string(uid));
     }
     rig_turn(&rig, 1000);
     for (const char *token = ""; count == 0 || token[0] != '\0'; count++) {
-        (void)snprintf(url, sizeof(url), "/api/v1/namespaces/default/pods?limit=1&continue=%s",
-                       token);
+        TEXT_FORMAT(url, "/api/v1/namespaces/default/pods?limit=1&continue=%s", token);
         again("GET", url, NULL, 200);
         token = at(&response, "metadata.continue");
         for (size_t i = 0; i < json_array_size(others); i++)
@@ -228,7 +224,7 @@ START_TEST(a_remainder_keeps_secrets_encrypted)
     buf_auto_t shared = BUF_INIT;
     rendered_write(TAILQ_FIRST(&rig.api->remainders)->items[0].shared, &shared);
     ck_assert_ptr_null(strstr(buf_text(&shared), "aHVudGVy"));
-    (void)snprintf(url, sizeof(url), SECRETS "?continue=%s", at(&response, "metadata.continue"));
+    TEXT_FORMAT(url, SECRETS "?continue=%s", at(&response, "metadata.continue"));
     again("GET", url, NULL, 200);
     ck_assert_str_eq(field_text(item(0), "data.k"), "aHVudGVy");
 }
@@ -246,7 +242,7 @@ START_TEST(a_list_continues_after_a_truncated_remainder)
                    "{\"apiVersion\":\"v1\",\"data\":{\"a\":\"%*s\"},\"kind\":\"ConfigMap\","
                    "\"metadata\":{\"name\":\"c%02d\",\"namespace\":\"default\"}}",
                    VALUE_BYTES, "", i);
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%02d", i);
+        TEXT_FORMAT(key, "configmaps/default/c%02d", i);
         rig_store(&rig, key, buf_text(&body));
     }
     rig_turn(&rig, 5);
@@ -254,8 +250,7 @@ START_TEST(a_list_continues_after_a_truncated_remainder)
         again("GET", url, NULL, 200);
         ck_assert(TAILQ_FIRST(&rig.api->remainders)->is_truncated);
         count += json_array_size(field_at(response.json, "items"));
-        (void)snprintf(url, sizeof(url), CONFIGS "?limit=2&continue=%s",
-                       at(&response, "metadata.continue"));
+        TEXT_FORMAT(url, CONFIGS "?limit=2&continue=%s", at(&response, "metadata.continue"));
     } while (at(&response, "metadata.continue")[0] != '\0');
     again("GET", CONFIGS, NULL, 200);
     ck_assert_uint_eq(count, json_array_size(field_at(response.json, "items")));
@@ -294,8 +289,7 @@ START_TEST(changes_during_a_list_appear_in_the_watch)
     response_free(&response);
     take_response(&reader, &response);
     watcher_add_items(known, response.json);
-    (void)snprintf(query, sizeof(query), "&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(query, "&resourceVersion=%s", at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &watch, ROLES, query, "");
     again("GET", ROLES, NULL, 200);
     watcher_add_items(final, response.json);
@@ -321,12 +315,11 @@ static void store_role(int number, const char *tier)
 {
     static uint64_t id = 1000000;
     char key[96], body[256];
-    (void)snprintf(key, sizeof(key), "roles.rbac.authorization.k8s.io/default/r%02d", number);
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"apiVersion\":\"rbac.authorization.k8s.io/v1\",\"kind\":\"Role\",\"metadata\":"
-        "{\"labels\":{\"tier\":\"%s\"},\"name\":\"r%02d\",\"namespace\":\"default\"}}",
-        tier != NULL ? tier : "", number);
+    TEXT_FORMAT(key, "roles.rbac.authorization.k8s.io/default/r%02d", number);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"rbac.authorization.k8s.io/v1\",\"kind\":\"Role\",\"metadata\":"
+                "{\"labels\":{\"tier\":\"%s\"},\"name\":\"r%02d\",\"namespace\":\"default\"}}",
+                tier != NULL ? tier : "", number);
     rig_event(&rig,
               &(struct event){.kind = EVENT_REQUEST,
                               .request = {.id = ++id,
@@ -391,7 +384,7 @@ START_TEST(a_watch_continues_the_list_of_a_slow_node)
     char url[512];
     fall_behind();
     rig_connect(&rig, &reader);
-    (void)snprintf(url, sizeof(url), ROLES "?%s", slow_lists[_i].query);
+    TEXT_FORMAT(url, ROLES "?%s", slow_lists[_i].query);
     put_request(&reader, "GET", url, "", "");
     for (int turn = 0; reader.output.size_bytes == 0; turn++) {
         ck_assert_int_lt(turn, 500);
@@ -404,8 +397,7 @@ START_TEST(a_watch_continues_the_list_of_a_slow_node)
     watcher_add_items(known, response.json);
     for (int pages = 1; at(&response, "metadata.continue")[0] != '\0'; pages++) {
         ck_assert_int_lt(pages, 500);
-        (void)snprintf(url, sizeof(url), ROLES "?limit=1&continue=%s",
-                       at(&response, "metadata.continue"));
+        TEXT_FORMAT(url, ROLES "?limit=1&continue=%s", at(&response, "metadata.continue"));
         again("GET", url, NULL, 200);
         watcher_add_items(known, response.json);
     }
@@ -413,10 +405,9 @@ START_TEST(a_watch_continues_the_list_of_a_slow_node)
     ck_assert_ptr_nonnull(json_object_get(known, "r23"));
     const char *selector =
         strstr(slow_lists[_i].query, "Selector") != NULL ? slow_lists[_i].query : "";
-    (void)snprintf(url, sizeof(url), "%s&resourceVersion=%s", selector,
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(url, "%s&resourceVersion=%s", selector, at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &watch, ROLES, url, "");
-    (void)snprintf(url, sizeof(url), ROLES "?%s", selector);
+    TEXT_FORMAT(url, ROLES "?%s", selector);
     expect_events_to_fit(&watch, known, url);
 }
 END_TEST
@@ -441,8 +432,7 @@ START_TEST(a_damaged_object_does_not_prevent_watches)
     again("GET", ROLES, NULL, 200);
     rig_store(&rig, "roles.rbac.authorization.k8s.io/default/damaged", "{\"metadata\":{}}");
     again("GET", ROLES, NULL, 200);
-    (void)snprintf(query, sizeof(query), "&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(query, "&resourceVersion=%s", at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &watch, ROLES, query, "");
     rig_turn(&rig, 1);
     json_auto_t *events = watcher_take(&watch, NULL);
@@ -465,8 +455,8 @@ START_TEST(a_crafted_name_does_not_hide_an_object)
     ck_assert_uint_eq(hash64(keys[0], strlen(keys[0]), 0), hash64(keys[1], strlen(keys[1]), 0));
     for (size_t i = 0; i < 2; i++) {
         char body[256];
-        (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"%s\"}}",
-                       strrchr(keys[i], '/') + 1, i == 0 ? "default" : "evil");
+        TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"%s\"}}",
+                    strrchr(keys[i], '/') + 1, i == 0 ? "default" : "evil");
         rig_store(&rig, keys[i], body);
     }
     rig_store(&rig, "persistentvolumeclaims/default/e",
@@ -490,10 +480,10 @@ END_TEST
 static void store_definition(const char *plural, const char *kind)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX], body[512];
-    (void)snprintf(key, sizeof(key), "%.99s%ss.x.io",
-                   model_key_prefix(&model_kind_customresourcedefinition, "", prefix), plural);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(key, "%.99s%ss.x.io",
+                model_key_prefix(&model_kind_customresourcedefinition, "", prefix), plural);
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":\"CustomResourceDefinition\","
         "\"metadata\":{\"name\":\"%ss.x.io\"},\"spec\":{\"group\":\"x.io\",\"names\":{\"kind\":"
         "\"%s\",\"listKind\":\"%sList\",\"plural\":\"%ss\",\"singular\":\"%s\"},\"scope\":"
@@ -540,8 +530,8 @@ START_TEST(an_exact_revision_is_served_only_while_it_is_current)
 {
     char url[512];
     again("GET", ROLES, NULL, 200);
-    (void)snprintf(url, sizeof(url), ROLES "?resourceVersionMatch=Exact&resourceVersion=%s",
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(url, ROLES "?resourceVersionMatch=Exact&resourceVersion=%s",
+                at(&response, "metadata.resourceVersion"));
     again("GET", url, NULL, 200);
     write_role("PUT", 0, "y");
     again("GET", url, NULL, 410);
@@ -572,7 +562,7 @@ static const struct {
 START_TEST(options_are_validated)
 {
     char url[512];
-    (void)snprintf(url, sizeof(url), ROLES "?%s", options[_i].query);
+    TEXT_FORMAT(url, ROLES "?%s", options[_i].query);
     again("GET", url, NULL, options[_i].status);
     ck_assert_ptr_nonnull(response.json);
 }

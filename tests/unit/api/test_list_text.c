@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/keys.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "resource/resource.h"
@@ -36,7 +37,7 @@ static void teardown(void)
 
 static bool collect(void *context, json_t *item)
 {
-    (void)json_array_append_new(context, item);
+    json_array_append_new(context, item);
     return true;
 }
 
@@ -56,8 +57,8 @@ static size_t expect_same_bytes(const struct model_kind_info *kind, const char *
     request("GET", url, NULL, NULL);
     ck_assert(list_each(rig.api, &path, &(struct list_cursor){.part = 0}, collect, trees));
     for (size_t i = 0; i < json_array_size(trees); i++) {
-        (void)json_object_del(json_array_get(trees, i), "apiVersion");
-        (void)json_object_del(json_array_get(trees, i), "kind");
+        json_object_del(json_array_get(trees, i), "apiVersion");
+        json_object_del(json_array_get(trees, i), "kind");
     }
     char *items = json_dumps(trees, JSON_COMPACT);
     ck_assert(strstr(response.text, items) != NULL);
@@ -70,9 +71,8 @@ static size_t expect_same_bytes(const struct model_kind_info *kind, const char *
 static void create_pod(const char *name, const char *metadata, const char *spec)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body),
-                   "{metadata: {name: %s, %s}, spec: {containers: [{name: c, image: i}], %s}}",
-                   name, metadata, spec);
+    TEXT_FORMAT(body, "{metadata: {name: %s, %s}, spec: {containers: [{name: c, image: i}], %s}}",
+                name, metadata, spec);
     request("POST", PODS, "application/yaml", body);
 }
 
@@ -231,7 +231,7 @@ START_TEST(a_later_page_outlives_its_secrets_but_not_their_key)
     char url[512];
     create_secrets();
     request("GET", SECRETS "?limit=1", NULL, NULL);
-    (void)snprintf(url, sizeof(url), SECRETS "?continue=%s", at(&response, "metadata.continue"));
+    TEXT_FORMAT(url, SECRETS "?continue=%s", at(&response, "metadata.continue"));
     request("DELETE", SECRETS, NULL, NULL);
     rig_turn(&rig, 1000);
     request("GET", url, NULL, NULL);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -21,10 +22,10 @@ static void setup(void)
     struct response response;
     rig_init(&rig);
     EXPECT(&rig, "POST", "/api/v1/namespaces", NAMESPACE, 201, &response);
-    (void)snprintf(origin, sizeof(origin),
-                   "{\"scope\":\"%s\",\"owners\":[\"jobs.batch/team/a\",\"cronjobs.batch/team/b\"],"
-                   "\"metadata\":{\"labels\":{\"app\":\"web\"}}}",
-                   at(&response, "metadata.uid"));
+    TEXT_FORMAT(origin,
+                "{\"scope\":\"%s\",\"owners\":[\"jobs.batch/team/a\",\"cronjobs.batch/team/b\"],"
+                "\"metadata\":{\"labels\":{\"app\":\"web\"}}}",
+                at(&response, "metadata.uid"));
     response_free(&response);
     sources[0] = (struct log_source){.archive = "1",
                                      .namespace_name = "team",
@@ -96,7 +97,7 @@ START_TEST(only_the_logs_of_the_named_pod_are_read)
 {
     struct response response;
     char url[200];
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/team/pods/%s", reads[_i].url);
+    TEXT_FORMAT(url, "/api/v1/namespaces/team/pods/%s", reads[_i].url);
     EXPECT(&rig, "GET", url, NULL, 404, &response);
     ck_assert_int_eq(strstr(response.text, "cannot open team/") != NULL, reads[_i].opens);
     response_free(&response);

@@ -12,6 +12,7 @@
 #include "api/audit.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/decode/gateway.h"
 #include "server/route.h"
@@ -185,7 +186,7 @@ static const struct {
 static const char *who_may(const struct route *route)
 {
     char text[200];
-    (void)snprintf(text, sizeof(text), "%s %s", http1_method_str(route->method), route->path);
+    TEXT_FORMAT(text, "%s %s", http1_method_str(route->method), route->path);
     for (size_t i = 0; i < COUNT(expectations); i++)
         if (strcmp(expectations[i].route, text) == 0)
             return expectations[i].who;
@@ -209,7 +210,7 @@ static bool edits_routes;
 static bool is_among(const char *word, const char *words)
 {
     char text[100];
-    (void)snprintf(text, sizeof(text), " %s ", word);
+    TEXT_FORMAT(text, " %s ", word);
     return strstr(words, text) != NULL;
 }
 
@@ -253,7 +254,6 @@ static struct buf identity; /* Header lines. */
 static int no_blob(void *context, const struct api_blob_request *request,
                    void (*on_more)(void *user), void *user, void **ret_blob, struct error *error)
 {
-    (void)context, (void)request, (void)on_more, (void)user, (void)ret_blob;
     return error_set(error, ERROR_NOT_FOUND, "no such blob");
 }
 
@@ -261,8 +261,6 @@ static int no_volume(void *context, const char *claim, uint64_t to, uint32_t rev
                      void (*on_more)(void *user), void *user, void **ret_volume,
                      struct error *error)
 {
-    (void)context, (void)claim, (void)to, (void)revision, (void)on_more, (void)user,
-        (void)ret_volume;
     return error_set(error, ERROR_NOT_FOUND, "no such volume");
 }
 
@@ -270,14 +268,12 @@ static int no_pull(void *context, const char *namespace_name, const char *image,
                    void (*tell)(void *user, const struct api_pull *state), void *user,
                    void **ret_pull, struct error *error)
 {
-    (void)context, (void)namespace_name, (void)image, (void)tell, (void)user, (void)ret_pull;
     return error_set(error, ERROR_NOT_FOUND, "no such image");
 }
 
 static void no_images(void *context, const char *namespace_name,
                       void (*each)(void *user, const struct api_image *image), void *user)
 {
-    (void)context, (void)namespace_name, (void)each, (void)user;
 }
 
 static void no_removal(void *context, const char *name,
@@ -285,13 +281,11 @@ static void no_removal(void *context, const char *name,
                                     const struct error *error),
                        void *user)
 {
-    (void)context, (void)name;
     done(user, "", 0, NULL);
 }
 
 static void no_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
 {
-    (void)context;
     done(user, json_object());
 }
 
@@ -327,8 +321,8 @@ static void log_in(void)
     struct response response;
     struct access_user user;
     char body[200];
-    (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\"}",
-                   role->name, role->role, role->namespace_name);
+    TEXT_FORMAT(body, "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\"}", role->name,
+                role->role, role->namespace_name);
     EXPECT(&rig, "POST", "/shoal/v1/access", body, 200, &response);
     ck_assert(access_find_token(rig.api, at(&response, "token"), &user));
     if (listener == RIG_PEER) {
@@ -360,7 +354,6 @@ static void take_record(void *context, bool is_rejected, struct bytes line)
 {
     const char *text = (const char *)line.data, *stage = strstr(text, "\"stage\":\"") + 9;
     const char *id = strstr(text, "\"auditID\":\"") + 11;
-    (void)context;
     if (strstr(text, CANARY) != NULL)
         ck_abort_msg("the audit log has the Secret: %s", text);
     if (strstr(text, "\"userAgent\":\"second\"") != NULL)
@@ -523,7 +516,7 @@ static void attack(const char *method, const char *path)
 {
     char text[600];
     for (size_t i = 0; i < COUNT(spellings); i++) {
-        (void)snprintf(text, sizeof(text), "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
+        TEXT_FORMAT(text, "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
         is_malformed = strcmp(spellings[i][0], "/") != 0 || strcmp(spellings[i][1], "/") != 0;
         expect_rejected(method, text, "");
     }
@@ -580,10 +573,9 @@ static void expect_resource(const char *method, const struct resource *resource,
         char path[300];
         bool inside = i > 0 && !is_namespace;
         const char *name = is_namespace && i > 0 ? scopes[i] : named ? "vault" : "";
-        (void)snprintf(path, sizeof(path), "%s%s%s/%s%s%s%s%s", resource->prefix,
-                       inside ? "/namespaces/" : "", inside ? scopes[i] : "", resource->plural,
-                       named ? "/" : "", name, resource->subresource[0] != '\0' ? "/" : "",
-                       resource->subresource);
+        TEXT_FORMAT(path, "%s%s%s/%s%s%s%s%s", resource->prefix, inside ? "/namespaces/" : "",
+                    inside ? scopes[i] : "", resource->plural, named ? "/" : "", name,
+                    resource->subresource[0] != '\0' ? "/" : "", resource->subresource);
         expect(method, path, may_use(role, method, resource, scopes[i]), attacks);
     }
 }
@@ -635,8 +627,7 @@ START_TEST(every_resource_admits_exactly_its_roles)
         const struct model_kind_info *kind = model_kind_info((enum model_kind)k);
         const struct subresource *subresource = NULL;
         char prefix[100];
-        (void)snprintf(prefix, sizeof(prefix), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
-                       kind->api_version);
+        TEXT_FORMAT(prefix, "/api%s/%s", kind->group[0] != '\0' ? "s" : "", kind->api_version);
         struct resource resource = {prefix, kind->plural, "", kind->namespaced};
         /* All kinds share one parser, so attack only the three most sensitive kinds. */
         bool attacks = is_among(kind->plural, " pods secrets namespaces ");

@@ -9,6 +9,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "changes/change_log.h"
 #include "events/event_ring.h"
 #include "events/event_store.h"
@@ -58,8 +59,8 @@ static void call(const char *method, const char *url, const char *body)
 
 static const char *collection_of(const struct model_kind_info *kind, char url[static URL_BYTES])
 {
-    (void)snprintf(url, URL_BYTES, "/%s/%s%s/%s", kind->group[0] != '\0' ? "apis" : "api",
-                   kind->api_version, kind->namespaced ? "/namespaces/default" : "", kind->plural);
+    snprintf(url, URL_BYTES, "/%s/%s%s/%s", kind->group[0] != '\0' ? "apis" : "api",
+             kind->api_version, kind->namespaced ? "/namespaces/default" : "", kind->plural);
     return url;
 }
 
@@ -67,7 +68,7 @@ static const char *collection_of(const struct model_kind_info *kind, char url[st
 static char *read_sample(const struct model_kind_info *kind)
 {
     char path[400], *text = NULL;
-    (void)snprintf(path, sizeof(path), SAMPLES "/%s.yaml", kind->plural);
+    TEXT_FORMAT(path, SAMPLES "/%s.yaml", kind->plural);
     FILE *file = fopen(path, "r");
     if (file == NULL)
         return kind->unreplicated && kind->writable ? strdup("{metadata: {name: thing}}") : NULL;
@@ -105,7 +106,7 @@ static void skip(uint64_t ms)
         for (size_t i = 0; i < MODEL_KINDS_COUNT; i++) {
             const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
             char collection[URL_BYTES], url[2 * URL_BYTES];
-            (void)snprintf(url, sizeof(url), "%s?labelSelector=a", collection_of(kind, collection));
+            TEXT_FORMAT(url, "%s?labelSelector=a", collection_of(kind, collection));
             struct response response; /* Kinds that are not served respond with 404. */
             ask(&rig, "GET", url, NULL, NULL, &response);
             response_free(&response);
@@ -134,9 +135,8 @@ static void churn_kind(const struct model_kind_info *kind, unsigned number)
 static void roll_out(unsigned number)
 {
     char patch[100];
-    (void)snprintf(patch, sizeof(patch),
-                   "{\"spec\":{\"template\":{\"metadata\":{\"labels\":{\"round\":\"%04u\"}}}}}",
-                   number);
+    TEXT_FORMAT(patch, "{\"spec\":{\"template\":{\"metadata\":{\"labels\":{\"round\":\"%04u\"}}}}}",
+                number);
     call("PATCH", DEPLOYMENTS "/web", patch);
     skip(MINUTE_MS);
 }
@@ -201,7 +201,7 @@ static void fill_event_ring(void)
 {
     for (unsigned i = 0; i < EVENT_RING_COUNT_MAX; i++) {
         char reason[16];
-        (void)snprintf(reason, sizeof(reason), "Filler%04u", i);
+        TEXT_FORMAT(reason, "Filler%04u", i);
         api_object_event(rig.api, &(struct api_object_event){.kind = &model_kind_node,
                                                              .namespace_name = "",
                                                              .name = "n1",

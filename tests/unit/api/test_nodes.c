@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -186,7 +187,7 @@ START_TEST(removal_needs_the_verb_delete_in_the_whole_cluster)
           "\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"r\"}}",
           201);
     again("POST", "/shoal/v1/access", "{\"name\":\"owner\",\"role\":\"admin\"}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     ck_assert_int_eq(
         ask_as(&rig, token, "Impersonate-User: jane\r\n", "DELETE", NODES "/n2", NULL, &response),
         grants[_i].status);

@@ -8,6 +8,7 @@
 
 #include "../core/existing_object.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 
 static struct rig rig;
@@ -234,7 +235,7 @@ static size_t events_of(const struct rig_connection *watch, const char *type)
 static void begin_watch(struct rig_connection *watch, const char *path)
 {
     char request[128];
-    (void)snprintf(request, sizeof(request), "GET %s?watch=1 HTTP/1.1\r\n\r\n", path);
+    TEXT_FORMAT(request, "GET %s?watch=1 HTTP/1.1\r\n\r\n", path);
     rig_connect(&rig, watch);
     rig_put(watch, request, strlen(request));
 }
@@ -245,10 +246,10 @@ static void begin_watch(struct rig_connection *watch, const char *path)
 static void make_namespace(int number, const char *note)
 {
     char body[1024];
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"name\":\"n%d\","
-                   "\"annotations\":{\"note\":\"%s\"}}}",
-                   number, note);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"name\":\"n%d\","
+                "\"annotations\":{\"note\":\"%s\"}}}",
+                number, note);
     again("POST", "/api/v1/namespaces", body, 201);
 }
 
@@ -425,7 +426,7 @@ START_TEST(a_watch_misses_nothing_after_an_overflow)
     char key[64];
     begin_watch(&watch, "/api/v1/namespaces");
     for (int i = 0; i < COUNT; i++) {
-        (void)snprintf(key, sizeof(key), "namespaces//gone%d", i);
+        TEXT_FORMAT(key, "namespaces//gone%d", i);
         api_changed(rig.api, &(struct effect){.kind = EFFECT_NOTIFY,
                                               .table = EFFECT_TABLE_OBJECT,
                                               .key = {(const uint8_t *)key, strlen(key)}});

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
@@ -73,7 +74,7 @@ static void configure(const char *changes, int status)
 {
     json_t *settings =
         parse("{'issuerURL': '" ISSUER "', 'clientID': 'shoal', 'groupsClaim': 'groups'}");
-    (void)json_object_update_new(settings, parse(changes));
+    json_object_update_new(settings, parse(changes));
     as_admin("PUT", OIDC, settings, status);
 }
 
@@ -81,9 +82,9 @@ static void sign(size_t key_index, const char *changes)
 {
     json_auto_t *claims =
         parse("{'iss': '" ISSUER "', 'aud': 'shoal', 'sub': 'ann', 'groups': ['dev']}");
-    (void)json_object_set_new(claims, "exp",
-                              json_integer((json_int_t)((rig.now.wall_ms + HOUR_MS) / 1000)));
-    (void)json_object_update_new(claims, parse(changes));
+    json_object_set_new(claims, "exp",
+                        json_integer((json_int_t)((rig.now.wall_ms + HOUR_MS) / 1000)));
+    json_object_update_new(claims, parse(changes));
     buf_clear(&token);
     jwt_sign(keys[key_index], claims, &token);
 }
@@ -225,7 +226,7 @@ static bool review_allows(const char *groups)
 {
     json_t *review = parse("{'spec': {'user': 'ann', 'resourceAttributes': {'verb': 'list', "
                            "'resource': 'pods', 'namespace': 'default'}}}");
-    (void)json_object_set_new(json_object_get(review, "spec"), "groups", parse(groups));
+    json_object_set_new(json_object_get(review, "spec"), "groups", parse(groups));
     as_admin("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", review, 201);
     return json_is_true(json_object_get(json_object_get(response.json, "status"), "allowed"));
 }
@@ -364,8 +365,8 @@ static void log_in_later(void)
 {
     char claims[128];
     rig_skip(&rig, 62000);
-    (void)snprintf(claims, sizeof(claims), "{'email': 'ann@b', 'groups': ['ops'], 'iat': %llu}",
-                   (unsigned long long)rig.now.wall_ms / 1000);
+    TEXT_FORMAT(claims, "{'email': 'ann@b', 'groups': ['ops'], 'iat': %llu}",
+                (unsigned long long)rig.now.wall_ms / 1000);
     sign(0, claims);
 }
 

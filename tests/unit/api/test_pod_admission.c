@@ -9,6 +9,7 @@
 #include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -64,7 +65,7 @@ static void serve(const struct fake_request *request, struct fake_response *repl
 {
     json_t *review = json_object_get(request->json, "request");
     struct buf text = BUF_INIT, encoded = BUF_INIT;
-    (void)json_array_append(reviews, review);
+    json_array_append(reviews, review);
     buf_printf(&text, "[%s]", patch);
     requote(&text);
     base64_encode(bytes_of_buf(&text), &encoded);
@@ -79,7 +80,7 @@ static void serve(const struct fake_request *request, struct fake_response *repl
 static void note_start(const struct effect *effect)
 {
     json_t *workload = effect->kind == EFFECT_POD_START ? model_body_parse(effect->body) : NULL;
-    (void)json_array_append(started, field_at(workload, "spec.template.spec"));
+    json_array_append(started, field_at(workload, "spec.template.spec"));
     json_decref(workload);
 }
 
@@ -165,8 +166,8 @@ static const char *first_of(const char *collection)
 {
     static char url[400];
     ck_assert_uint_gt(count_items(collection), 0);
-    (void)snprintf(
-        url, sizeof(url), "%s/%s", collection,
+    TEXT_FORMAT(
+        url, "%s/%s", collection,
         field_text(json_array_get(json_object_get(response.json, "items"), 0), "metadata.name"));
     GET(url);
     return url;
@@ -201,8 +202,7 @@ START_TEST(a_sidecar_is_injected)
     POST(workloads[_i].url, workloads[_i].body);
     assert_started(1, 2);
     ck_assert_uint_eq(json_array_size(reviews), 1);
-    (void)snprintf(user, sizeof(user), "system:serviceaccount:kube-system:%s-controller",
-                   workloads[_i].user);
+    TEXT_FORMAT(user, "system:serviceaccount:kube-system:%s-controller", workloads[_i].user);
     ck_assert_str_eq(field_text(json_array_get(reviews, 0), "userInfo.username"), user);
     ASSERT_SHOWS(PODS "?labelSelector=mesh%3Don,app%3Dw", "proxy:1");
     call("PATCH", first_of(PODS), 200, "{'metadata':{'labels':{'more':'x'}}}");
@@ -217,7 +217,7 @@ START_TEST(a_pod_keeps_its_mutation_while_it_outlives_its_workload)
     hook("pods", "");
     POST(workloads[_i].url, workloads[_i].body);
     rig.pods_linger = true;
-    (void)snprintf(url, sizeof(url), "%s/w?propagationPolicy=Background", workloads[_i].url);
+    TEXT_FORMAT(url, "%s/w?propagationPolicy=Background", workloads[_i].url);
     call("DELETE", url, 200, "%s", "");
     for (int i = 0; i < 3; i++) {
         ASSERT_SHOWS(PODS "?labelSelector=mesh%3Don", "proxy:1");
@@ -352,7 +352,7 @@ END_TEST
 static void become_editor(void)
 {
     call("POST", "/shoal/v1/access", 200, "{'name':'ann','role':'edit','namespace':'default'}");
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
 }
 
 START_TEST(a_gated_pod_waits_and_changes_only_as_a_pod_may)
@@ -403,8 +403,8 @@ START_TEST(an_editor_cannot_choose_the_image_of_a_privileged_gated_pod)
     json_t *body = NULL;
     GET(url);
     body = json_deep_copy(response.json);
-    (void)json_object_set_new(json_array_get(field_at(body, "spec.containers"), 0), "image",
-                              json_string("evil:1"));
+    json_object_set_new(json_array_get(field_at(body, "spec.containers"), 0), "image",
+                        json_string("evil:1"));
     char *text = json_dumps(body, 0);
     response_free(&response);
     ck_assert_int_eq(ask_as(&rig, token, "", "PUT", url, text, &response), 403);
@@ -417,7 +417,7 @@ END_TEST
 static void bind_first_pod(const char *node, int status)
 {
     char url[512];
-    (void)snprintf(url, sizeof(url), "%s/binding", first_of(PODS));
+    TEXT_FORMAT(url, "%s/binding", first_of(PODS));
     call("POST", url, status, "{'target':{'kind':'Node','name':'%s'}}", node);
 }
 
@@ -517,7 +517,7 @@ START_TEST(a_pending_pod_is_explained_with_its_own_template)
     POST(DEPLOYMENTS, WORKLOAD(SELECTOR, "'nodeSelector':{'no':'where'},"));
     call("PATCH", DEPLOYMENTS "/w", 200,
          "{'spec':{'paused':true,'template':{'spec':{'nodeSelector':null}}}}");
-    (void)snprintf(url, sizeof(url), "%s/why", first_of(PODS));
+    TEXT_FORMAT(url, "%s/why", first_of(PODS));
     ASSERT_SHOWS(url, "\"fits\":false");
     ASSERT_SHOWS(DEPLOYMENTS "/w/why", "\"fits\":false");
 }
@@ -765,7 +765,7 @@ START_TEST(a_placeholder_does_not_admit_the_job_of_a_step)
              "web:1", "") "},"
                           "{'name':'b','after':['a']," TEMPLATE_OF("web:1", NODE_SELECTOR) "}]}}");
     POST(SHOAL "/pipelineruns", "{'metadata':{'name':'r'},'spec':{'pipeline':'p'}}");
-    (void)snprintf(uid, sizeof(uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(uid, at(&response, "metadata.uid"));
     (void)first_of(PODS);
     ck_assert(model_uid_parse(at(&response, "metadata.uid"), event.pod.pod_uid));
     call("POST", BATCH "/jobs", 201,
@@ -800,7 +800,6 @@ END_TEST
 
 static void hang(const struct fake_request *request, struct fake_response *reply)
 {
-    (void)request, (void)reply;
 }
 
 #define IN_DEFAULT "namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: default}}"

@@ -5,6 +5,7 @@
 
 #include "../core/existing_object.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/mirror.h"
 #include "model/pod/status.h"
@@ -77,9 +78,9 @@ static void given_running(int owner)
     again("GET", PODS, NULL, 200);
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
     ck_assert_str_eq(field_text(pod, "status.phase"), "Running");
-    (void)snprintf(pod_name, sizeof(pod_name), "%s", field_text(pod, "metadata.name"));
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", field_text(pod, "metadata.uid"));
-    (void)snprintf(pod_url, sizeof(pod_url), PODS "/%s", pod_name);
+    TEXT_COPY(pod_name, field_text(pod, "metadata.name"));
+    TEXT_COPY(pod_uid, field_text(pod, "metadata.uid"));
+    TEXT_FORMAT(pod_url, PODS "/%s", pod_name);
     open_watch();
 }
 
@@ -242,7 +243,7 @@ START_TEST(a_pod_that_never_started_is_not_running_while_it_stops)
     rig.pods_become = &pulling;
     open_watch();
     again("POST", PODS, POD("Never"), 201);
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(pod_uid, at(&response, "metadata.uid"));
     rig_turn(&rig, 1000);
     again("DELETE", PODS "/p", NULL, 200);
     rig_turn(&rig, 100);
@@ -258,7 +259,7 @@ START_TEST(a_finalizer_keeps_the_final_status)
     const bool evicts = _i % 2 == 1;
     given_running(_i / 2);
     patch("{\"metadata\":{\"finalizers\":[\"example.com/f\"]}}");
-    (void)snprintf(eviction, sizeof(eviction), "%s/eviction", pod_url);
+    TEXT_FORMAT(eviction, "%s/eviction", pod_url);
     if (evicts)
         again("POST", eviction, "{}", 201);
     else
@@ -334,7 +335,7 @@ START_TEST(a_deleted_pod_without_a_node_fails)
         "{\"metadata\":{\"name\":\"p\",\"finalizers\":[\"example.com/f\"]},\"spec\":{"
         "\"nodeSelector\":{\"no\":\"node\"},\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}",
         201);
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(pod_uid, at(&response, "metadata.uid"));
     again("DELETE", PODS "/p", NULL, 200);
     rig_skip(&rig, 15000);
     expect_events("Pending Failed ", 0);
@@ -501,8 +502,7 @@ START_TEST(an_intent_does_not_hide_the_end_of_a_run_once_pod)
           "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"restartPolicy\":\"Never\",\"nodeSelector\":"
           "{\"no\":\"node\"},\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}",
           201);
-    (void)snprintf(key, sizeof(key), "jobprogresses.shoal.dev/default/p.%s",
-                   at(&response, "metadata.uid"));
+    TEXT_FORMAT(key, "jobprogresses.shoal.dev/default/p.%s", at(&response, "metadata.uid"));
     given_pod_on_peer();
     struct store_object pod = existing_object(rig.core, "pods/default/p");
     memcpy(remote.slot.workload_uid, pod.uid, sizeof(pod.uid));
@@ -524,10 +524,10 @@ END_TEST
 static void watch_after_list(const char *selector)
 {
     char url[128], query[128];
-    (void)snprintf(url, sizeof(url), PODS "?labelSelector=%s", selector);
+    TEXT_FORMAT(url, PODS "?labelSelector=%s", selector);
     again("GET", url, NULL, 200);
-    (void)snprintf(query, sizeof(query), "&labelSelector=%s&resourceVersion=%s", selector,
-                   at(&response, "metadata.resourceVersion"));
+    TEXT_FORMAT(query, "&labelSelector=%s&resourceVersion=%s", selector,
+                at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &watch, PODS, query, "");
     rig_turn(&rig, 1);
 }
@@ -550,7 +550,7 @@ START_TEST(a_pod_that_a_namesake_replaces_is_deleted_with_its_uid)
     namesake.ready = true;
     announce(&remote, WIRE_ASSIGNMENT_STATE_RUNNING, WIRE_POD_PHASE_RUNNING);
     again("GET", PODS "/" PEER_POD, NULL, 200);
-    (void)snprintf(uid, sizeof(uid), "%s", at(&response, "metadata.uid"));
+    TEXT_COPY(uid, at(&response, "metadata.uid"));
     watch_after_list("app");
     announce(&namesake, WIRE_ASSIGNMENT_STATE_RUNNING, WIRE_POD_PHASE_RUNNING);
     json_t *events = watcher_take(&watch, NULL);

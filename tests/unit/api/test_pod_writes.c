@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "service/policy.h"
@@ -77,7 +78,7 @@ static void settle(void)
 static size_t count_pods(const char *query)
 {
     char url[128];
-    (void)snprintf(url, sizeof(url), PODS "%s", query);
+    TEXT_FORMAT(url, PODS "%s", query);
     again("GET", url, NULL, 200);
     return json_array_size(json_object_get(response.json, "items"));
 }
@@ -104,8 +105,8 @@ static void create(int workload)
     settle();
     ck_assert_uint_eq(count_pods(""), 1);
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-    (void)snprintf(pod_url, sizeof(pod_url), PODS "/%s", field_text(pod, "metadata.name"));
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", field_text(pod, "metadata.uid"));
+    TEXT_FORMAT(pod_url, PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_COPY(pod_uid, field_text(pod, "metadata.uid"));
 }
 
 static const char *controller_uid(void)
@@ -118,10 +119,10 @@ START_TEST(every_verb_changes_the_metadata_of_a_running_pod)
 {
     char apply_url[300];
     create(_i % WORKLOADS);
-    (void)snprintf(apply_url, sizeof(apply_url), "%s?fieldManager=test", pod_url);
+    TEXT_FORMAT(apply_url, "%s?fieldManager=test", pod_url);
     again("GET", pod_url, NULL, 200);
     json_t *before = json_deep_copy(response.json);
-    (void)json_object_set_new(field_at(response.json, "metadata.labels"), "x", json_string("y"));
+    json_object_set_new(field_at(response.json, "metadata.labels"), "x", json_string("y"));
     char *text = json_dumps(response.json, 0);
     const char *patch = "{'metadata':{'labels':{'x':'y'}}}";
     if (_i / WORKLOADS == 0)
@@ -191,8 +192,8 @@ START_TEST(an_orphaned_replica_set_cannot_hide_from_the_quota)
     again("DELETE", APPS "/deployments/w", "{'propagationPolicy':'Orphan'}", 200);
     settle();
     again("GET", pod_url, NULL, 200);
-    (void)snprintf(
-        url, sizeof(url), APPS "/replicasets/%s",
+    TEXT_FORMAT(
+        url, APPS "/replicasets/%s",
         field_text(json_array_get(field_at(response.json, "metadata.ownerReferences"), 0), "name"));
     again(
         "PATCH", url,
@@ -216,14 +217,13 @@ START_TEST(a_client_cannot_write_the_mark_of_a_mirror)
 {
     char body[512];
     create(0);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'name':'p','uid':'%s'},'shoal':{'pod':'%s'},'spec':{" CONTAINERS
-                   "}}",
-                   pod_uid, pod_uid);
+    TEXT_FORMAT(body,
+                "{'metadata':{'name':'p','uid':'%s'},'shoal':{'pod':'%s'},'spec':{" CONTAINERS "}}",
+                pod_uid, pod_uid);
     again("POST", PODS, body, 201);
     ck_assert_str_ne(at(&response, "metadata.uid"), pod_uid);
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'%s'},'spec':{" CONTAINERS "}}",
-                   strrchr(pod_url, '/') + 1);
+    TEXT_FORMAT(body, "{'metadata':{'name':'%s'},'spec':{" CONTAINERS "}}",
+                strrchr(pod_url, '/') + 1);
     again("POST", PODS, body, 409);
 }
 END_TEST
@@ -310,8 +310,7 @@ START_TEST(a_watch_sees_one_pod)
     struct rig_connection watch;
     char url[300];
     create(0);
-    (void)snprintf(url, sizeof(url), PODS "?watch=true&fieldSelector=metadata.name=%s",
-                   strrchr(pod_url, '/') + 1);
+    TEXT_FORMAT(url, PODS "?watch=true&fieldSelector=metadata.name=%s", strrchr(pod_url, '/') + 1);
     rig_connect(&rig, &watch);
     put_request(&watch, "GET", url, "", "");
     settle();
@@ -346,9 +345,9 @@ START_TEST(replicas_that_fit_nowhere_are_listed_as_pending)
     ck_assert_uint_eq(count_pods("?limit=1"), 1);
     ck_assert_ptr_nonnull(strstr(response.text, "Unschedulable"));
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-    (void)snprintf(pod_url, sizeof(pod_url), PODS "/%s", field_text(pod, "metadata.name"));
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", field_text(pod, "metadata.uid"));
-    (void)snprintf(url, sizeof(url), PODS "?continue=%s", at(&response, "metadata.continue"));
+    TEXT_FORMAT(pod_url, PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_COPY(pod_uid, field_text(pod, "metadata.uid"));
+    TEXT_FORMAT(url, PODS "?continue=%s", at(&response, "metadata.continue"));
     again("GET", url, NULL, 200);
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 1);
     ck_assert_ptr_null(strstr(response.text, pod_uid));
@@ -358,7 +357,7 @@ START_TEST(replicas_that_fit_nowhere_are_listed_as_pending)
     settle();
     ck_assert_uint_eq(count_pods(""), 2);
     ck_assert_ptr_null(strstr(response.text, pod_uid));
-    (void)snprintf(url, sizeof(url), "%s/w", workload);
+    TEXT_FORMAT(url, "%s/w", workload);
     again("PATCH", url, "{'spec':{'template':{'spec':{'nodeSelector':null}}}}", 200);
     settle();
     ck_assert_uint_eq(count_pods("?fieldSelector=status.phase=Running"), 2);
@@ -382,8 +381,8 @@ static void create_pending(int workload)
     settle();
     ck_assert_uint_eq(count_pods("?fieldSelector=status.phase=Pending,spec.nodeName="), 1);
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-    (void)snprintf(pod_url, sizeof(pod_url), PODS "/%s", field_text(pod, "metadata.name"));
-    (void)snprintf(pod_uid, sizeof(pod_uid), "%s", field_text(pod, "metadata.uid"));
+    TEXT_FORMAT(pod_url, PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_COPY(pod_uid, field_text(pod, "metadata.uid"));
 }
 
 static void let_fit(void)
@@ -397,8 +396,8 @@ static void put_annotation(const char *name)
     again("GET", pod_url, NULL, 200);
     json_t *metadata = json_object_get(response.json, "metadata");
     if (json_object_get(metadata, "annotations") == NULL)
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(metadata, "annotations"), name, json_string("1"));
+        json_object_set_new(metadata, "annotations", json_object());
+    json_object_set_new(json_object_get(metadata, "annotations"), name, json_string("1"));
     char *text = json_dumps(response.json, 0);
     response_free(&response);
     ask(&rig, "PUT", pod_url, NULL, text, &response);
@@ -457,8 +456,8 @@ START_TEST(a_pending_pod_goes_with_its_slot)
 {
     char url[128];
     create_pending(_i % WORKLOADS);
-    (void)snprintf(url, sizeof(url), "%s/w%s", workloads[_i % WORKLOADS].url,
-                   _i < WORKLOADS ? "?propagationPolicy=Background" : "");
+    TEXT_FORMAT(url, "%s/w%s", workloads[_i % WORKLOADS].url,
+                _i < WORKLOADS ? "?propagationPolicy=Background" : "");
     if (_i < WORKLOADS)
         again("DELETE", url, NULL, 200);
     else
@@ -592,10 +591,10 @@ START_TEST(an_orphaned_pod_keeps_its_lease_whatever_its_owners_say)
     char patch[256];
     create(STATEFULSET);
     again("GET", pod_url, NULL, 200);
-    (void)snprintf(patch, sizeof(patch),
-                   "{'metadata':{'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet',"
-                   "'name':'w','controller':true,'uid':'%s'}]}}",
-                   controller_uid());
+    TEXT_FORMAT(patch,
+                "{'metadata':{'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet',"
+                "'name':'w','controller':true,'uid':'%s'}]}}",
+                controller_uid());
     again("PATCH", pod_url, patch, 200);
     again("PATCH", pod_url, "{'metadata':{'annotations':null}}", 200);
     again("DELETE", APPS "/statefulsets/w?propagationPolicy=Orphan", NULL, 200);
@@ -611,8 +610,8 @@ START_TEST(a_full_node_fails_a_bounded_number_of_pods)
     char body[512];
     create_pending(1); /* Fills the node. */
     for (int i = 0; i < (_i == 0 ? 1 : 9); i++) {
-        (void)snprintf(
-            body, sizeof(body),
+        TEXT_FORMAT(
+            body,
             "{'metadata':{'name':'w%d'},'spec':{'replicas':20," SELECTOR
             "'template':{'metadata':{'labels':{'app':'w'}},'spec':{'nodeName':'n1'," CONTAINERS
             "}}}}",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 static struct rig rig;
@@ -37,7 +38,7 @@ static const json_t *look(const json_t *json, const char *path)
     char part[64];
     for (size_t length; json != NULL && *path != '\0'; path += length + (path[length] == '/')) {
         length = strcspn(path, "/");
-        (void)snprintf(part, sizeof(part), "%.*s", (int)length, path);
+        TEXT_FORMAT(part, "%.*s", (int)length, path);
         json = json_is_array(json) ? json_array_get(json, strtoul(part, NULL, 10))
                                    : json_object_get(json, part);
     }
@@ -188,8 +189,7 @@ START_TEST(a_pod_can_be_written_back_as_it_was_read)
     expect_at(response.json, "spec/nodeName", "n1");
     char *text = json_dumps(response.json, 0);
     again("PUT", PODS "/p", text, 200);
-    (void)json_object_set_new(json_object_get(response.json, "spec"), "nodeName",
-                              json_string("n2"));
+    json_object_set_new(json_object_get(response.json, "spec"), "nodeName", json_string("n2"));
     free(text);
     text = json_dumps(response.json, 0);
     again("PUT", PODS "/p", text, 422);
@@ -207,11 +207,11 @@ START_TEST(a_pod_can_be_patched_with_what_was_read)
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
     for (int is_moved = 0; is_moved < 2; is_moved++) {
         json_t *metadata = json_object_get(response.json, "metadata");
-        (void)json_object_del(metadata, "managedFields");
-        (void)json_object_set_new(metadata, "labels", json_pack("{s:s}", "scheduler", "2"));
+        json_object_del(metadata, "managedFields");
+        json_object_set_new(metadata, "labels", json_pack("{s:s}", "scheduler", "2"));
         if (is_moved)
-            (void)json_object_set_new(json_object_get(response.json, "spec"), "nodeName",
-                                      json_string("n2"));
+            json_object_set_new(json_object_get(response.json, "spec"), "nodeName",
+                                json_string("n2"));
         char *text = json_dumps(response.json, 0);
         response_free(&response);
         ask(&rig, "PATCH", PODS "/p?fieldManager=airflow", types[_i], text, &response);
@@ -425,10 +425,9 @@ END_TEST
 static void set_condition(const char *url, const char *type, const char *status)
 {
     char body[256], status_url[256];
-    (void)snprintf(body, sizeof(body),
-                   "{\"status\":{\"conditions\":[{\"type\":\"%s\",\"status\":\"%s\"}]}}", type,
-                   status);
-    (void)snprintf(status_url, sizeof(status_url), "%s/status", url);
+    TEXT_FORMAT(body, "{\"status\":{\"conditions\":[{\"type\":\"%s\",\"status\":\"%s\"}]}}", type,
+                status);
+    TEXT_FORMAT(status_url, "%s/status", url);
     response_free(&response);
     ask(&rig, "PATCH", status_url, "application/strategic-merge-patch+json", body, &response);
     ck_assert_msg(response.status == 200, "%s", response.text);
@@ -450,8 +449,7 @@ START_TEST(a_pod_is_ready_while_all_of_its_gates_are_open)
     again("POST", gated[_i][0], gated[_i][1], 201);
     wait_seconds(1);
     again("GET", PODS, NULL, 200);
-    (void)snprintf(url, sizeof(url), PODS "/%s",
-                   json_string_value(look(response.json, "items/0/metadata/name")));
+    TEXT_FORMAT(url, PODS "/%s", json_string_value(look(response.json, "items/0/metadata/name")));
     expect_at(response.json, "items/0/status/conditions/2/reason", "ReadinessGatesNotReady");
     expect_at(response.json, "items/0/status/conditions/3/status", "True");
     set_condition(url, "example.com/a", "True");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define POLICIES   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
@@ -65,7 +66,7 @@ static void expect_text(const char *text, const char *part)
 static void become_ann(const char *role)
 {
     post("/shoal/v1/access", 200, "{\"name\": \"ann\", \"role\": \"%s\"}", role);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
 }
 
 START_TEST(a_policy_that_denies_everything_can_be_changed_and_removed)
@@ -102,7 +103,7 @@ START_TEST(an_autoscaler_does_not_hide_the_replicas_that_are_written)
     bind_policy(MATCH("deployments") "validations: [{expression: 'object.spec.replicas <= 3'}]",
                 "validationActions: [Deny]");
     rig_store(&rig, "scaledecisions.shoal.dev/default/deployment.a", "{\"spec\":{\"replicas\":3}}");
-    (void)snprintf(text, sizeof(text), body, 9);
+    TEXT_FORMAT(text, body, 9);
     response_free(&response);
     EXPECT(&rig, "PUT", "/apis/apps/v1/namespaces/default/deployments/a", text, 422, &response);
 }
@@ -350,7 +351,7 @@ START_TEST(a_malformed_policy_from_a_peer_fails_closed)
     static const char *const specs[] = {"{\"validations\":[1],\"variables\":[{},{}]}",
                                         "{\"matchConditions\":[1]}", "{\"paramKind\":1}"};
     char body[200];
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"p\"},\"spec\":%s}", specs[_i]);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"p\"},\"spec\":%s}", specs[_i]);
     rig_store(&rig, "validatingadmissionpolicies.admissionregistration.k8s.io//p", body);
     post(BINDINGS, 201, "{metadata: {name: b}, spec: {policyName: p, validationActions: [Deny]}}");
     post(CONFIGMAPS, 422, "{metadata: {name: a}}");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
@@ -76,21 +77,19 @@ static const json_t *expect_problem(const char *key)
 static void add_ingress(const char *namespace_name, const char *name)
 {
     char url[128], body[512];
-    (void)snprintf(url, sizeof(url), "/apis/networking.k8s.io/v1/namespaces/%s/ingresses",
-                   namespace_name);
-    (void)snprintf(body, sizeof(body), INGRESS, name, name);
+    TEXT_FORMAT(url, "/apis/networking.k8s.io/v1/namespaces/%s/ingresses", namespace_name);
+    TEXT_FORMAT(body, INGRESS, name, name);
     again("POST", url, body, 201);
 }
 
 static void add_deployment(const char *name, const char *more_spec)
 {
     char body[512];
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
-        "\"%s\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":" POD_SPEC
-        "%s}}}}",
-        name, name, name, more_spec);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+                "\"%s\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":" POD_SPEC
+                "%s}}}}",
+                name, name, name, more_spec);
     again("POST", DEPLOYMENTS, body, 201);
 }
 
@@ -228,13 +227,12 @@ END_TEST
 static void add_web(const char *container, const char *pod)
 {
     char body[1024];
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
-        "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{%s%s"
-        "\"containers\":[{%s%s\"name\":\"main\",\"image\":\"web:1\"},"
-        "{\"name\":\"log\",\"image\":\"web:1\"}]}}}}",
-        pod, pod[0] != '\0' ? "," : "", container, container[0] != '\0' ? "," : "");
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+                "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{%s%s"
+                "\"containers\":[{%s%s\"name\":\"main\",\"image\":\"web:1\"},"
+                "{\"name\":\"log\",\"image\":\"web:1\"}]}}}}",
+                pod, pod[0] != '\0' ? "," : "", container, container[0] != '\0' ? "," : "");
     again("POST", DEPLOYMENTS, body, 201);
 }
 
@@ -392,7 +390,7 @@ static const struct {
 static bool reports(const char *kind, const char *suffix)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), WEB_KEY "%s%s", kind, suffix);
+    TEXT_FORMAT(key, WEB_KEY "%s%s", kind, suffix);
     rig_turn(&rig, 3000);
     again("GET", PROBLEMS, NULL, 200);
     ck_assert_msg(items_count() == (item(key) != NULL), "%s", response.text);
@@ -404,7 +402,7 @@ START_TEST(a_running_pod_whose_config_is_gone_or_replaced_is_reported)
     const char *kind = references[_i].is_secret ? "Secret" : "ConfigMap";
     const char *list = references[_i].is_secret ? SECRETS : "/api/v1/namespaces/default/configmaps";
     char url[128];
-    (void)snprintf(url, sizeof(url), "%s/db", list);
+    TEXT_FORMAT(url, "%s/db", list);
     again("POST", list, CONFIG("k"), 201);
     add_web(references[_i].container, references[_i].pod);
     ck_assert(!reports(kind, "Missing"));
@@ -510,9 +508,8 @@ START_TEST(a_restore_in_progress_is_shown)
     static const char key[] = "namespace/default/persistentvolumeclaim/data/Restoring";
     char body[512];
     again("POST", CLAIMS, CLAIM("\"name\":\"data\""), 201);
-    (void)snprintf(body, sizeof(body),
-                   CLAIM("\"name\":\"tmp\",\"labels\":{\"shoal.dev/restore-of\":\"%s\"}"),
-                   at(&response, "metadata.uid"));
+    TEXT_FORMAT(body, CLAIM("\"name\":\"tmp\",\"labels\":{\"shoal.dev/restore-of\":\"%s\"}"),
+                at(&response, "metadata.uid"));
     again("POST", CLAIMS, body, 201);
     expect_text(key, "summary", "pvc/data in default: a restore has been in progress for 2s");
     expect_text(key, "hint", "`shoal delete pvc/tmp -n default`");
@@ -539,7 +536,7 @@ END_TEST
 static void add_credential(const char *body, char ret_token[static 65])
 {
     again("POST", "/shoal/v1/access", body, 200);
-    (void)snprintf(ret_token, 65, "%s", at(&response, "token"));
+    snprintf(ret_token, 65, "%s", at(&response, "token"));
 }
 
 static bool is_shown_to(const char *token, const char *part)
@@ -611,8 +608,8 @@ START_TEST(users_see_only_what_they_may_read)
     add_ingress("shop", "b");
     rig_event(&rig, &(struct event){.kind = EVENT_PRESSURE, .payload = TEXT("the disk is full")});
     again("POST", "/shoal/v1/access", viewers[_i].credential, 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
-    (void)snprintf(url, sizeof(url), PROBLEMS "%s", viewers[_i].query);
+    TEXT_COPY(token, at(&response, "token"));
+    TEXT_FORMAT(url, PROBLEMS "%s", viewers[_i].query);
     ck_assert_int_eq(ask_as(&rig, token, "", "GET", url, NULL, &response), 200);
     ck_assert_int_eq(strstr(response.text, "/DiskPressure") != NULL, viewers[_i].sees[0]);
     ck_assert_int_eq(strstr(response.text, "ingress/a") != NULL, viewers[_i].sees[1]);
@@ -627,7 +624,7 @@ START_TEST(a_scan_is_sliced_and_one_namespace_cannot_fill_it)
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"shop\"}}", 201);
     for (int i = 0; i < 110; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "n%d", i);
+        TEXT_FORMAT(name, "n%d", i);
         add_ingress("default", name);
     }
     add_ingress("shop", "b");

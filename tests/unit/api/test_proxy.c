@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "proxy/links.h"
 
@@ -32,7 +33,6 @@ static int dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t p
                      const struct api_dial_callbacks *callbacks, void **ret_dial,
                      struct error *error)
 {
-    (void)context, (void)pod_uid, (void)error;
     pod.callbacks = *callbacks;
     pod.port = port;
     pod.tls = tls;
@@ -43,25 +43,21 @@ static int dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t p
 
 static void dial_write(void *context, void *dial, struct bytes data)
 {
-    (void)context, (void)dial;
     buf_append_bytes(&pod.input, data);
 }
 
 static size_t dial_queued_bytes(void *context, void *dial)
 {
-    (void)context, (void)dial;
     return 0;
 }
 
 static void dial_pause(void *context, void *dial, bool paused)
 {
-    (void)context, (void)dial;
     pod.paused = paused;
 }
 
 static void dial_close(void *context, void *dial)
 {
-    (void)context, (void)dial;
     ck_assert(pod.open);
     pod.open = false;
 }
@@ -297,7 +293,7 @@ START_TEST(prometheus_finds_and_reads_node_metrics)
     again("GET", "/api/v1/nodes/n1", NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "\"kubeletEndpoint\":{\"Port\":6443}"));
     again("POST", "/shoal/v1/access", "{\"name\":\"scraper\",\"role\":\"none\"}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     again("POST", RBAC "/clusterroles",
           "{\"metadata\":{\"name\":\"r\"},\"rules\":[{\"verbs\":[\"get\"],\"apiGroups\":[\"\"],"
           "\"resources\":[\"nodes/metrics\"]}]}",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "shoal/quarantine.h"
@@ -42,7 +43,7 @@ static void teardown(void)
 static void given_user(const char *request)
 {
     again("POST", "/shoal/v1/access", request, 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
 }
 
 static int as_user(const char *method, const char *url, const char *body)
@@ -55,11 +56,11 @@ static const char *quarantine_version(const char *key, struct wire_version versi
 {
     static char url[128];
     char record[CORE_QUARANTINE_KEY_BYTES], body[512];
-    (void)snprintf(record, sizeof(record), CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
-                   version.hlc, version.node);
-    (void)snprintf(body, sizeof(body), "{\"key\":\"%s\"}", key);
+    TEXT_FORMAT(record, CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, version.hlc,
+                version.node);
+    TEXT_FORMAT(body, "{\"key\":\"%s\"}", key);
     rig_store(&rig, record, body);
-    (void)snprintf(url, sizeof(url), QUARANTINES "/%s", record + strlen(CORE_QUARANTINE_PREFIX));
+    TEXT_FORMAT(url, QUARANTINES "/%s", record + strlen(CORE_QUARANTINE_PREFIX));
     return url;
 }
 
@@ -153,8 +154,8 @@ START_TEST(a_disruption_budget_fails_closed)
     rig_turn(&rig, 5000);
     (void)quarantine("poddisruptionbudgets.policy/default/b");
     again("GET", PODS, NULL, 200);
-    (void)snprintf(
-        url, sizeof(url), PODS "/%s/eviction",
+    TEXT_FORMAT(
+        url, PODS "/%s/eviction",
         field_text(json_array_get(json_object_get(response.json, "items"), 0), "metadata.name"));
     again("POST", url, eviction, 429);
     again("DELETE", BUDGETS "/b", NULL, 200);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -46,9 +47,9 @@ static void pass_seconds(int seconds)
 static void add_job(const char *namespace_name, const char *name, int cpus, int pods)
 {
     char url[128], body[640];
-    (void)snprintf(url, sizeof(url), "/apis/batch/v1/namespaces/%s/jobs", namespace_name);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(url, "/apis/batch/v1/namespaces/%s/jobs", namespace_name);
+    TEXT_FORMAT(
+        body,
         "{\"metadata\":{\"name\":\"%s\",\"annotations\":{\"shoal.dev/gang\":\"%s\"}},"
         "\"spec\":{\"completionMode\":\"Indexed\",\"completions\":%d,\"parallelism\":%d,"
         "\"template\":{\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\","
@@ -95,7 +96,7 @@ START_TEST(the_list_is_short_and_every_job_has_a_position)
     get(JOBS "/p/why");
     ck_assert_int_eq(field_number(first_of("queue.items"), "position", 0), 11);
     ck_assert_int_eq(field_number(response.json, "queue.total", 0), 12);
-    (void)snprintf(url, sizeof(url), PODS "/%s/why", field_text(first_of("slots"), "pod"));
+    TEXT_FORMAT(url, PODS "/%s/why", field_text(first_of("slots"), "pod"));
     get(url);
     ck_assert_int_eq(field_number(first_of("queue.items"), "position", 0), 11);
     get(PODS);
@@ -122,7 +123,7 @@ START_TEST(alerts_scan_a_long_queue_less_often_until_something_changes)
 {
     char name[16];
     for (int i = 1; i < 200; i++) {
-        (void)snprintf(name, sizeof(name), "j%d", i);
+        TEXT_FORMAT(name, "j%d", i);
         add_job("default", name, 5, 1);
     }
     call("PUT", "/shoal/v1/alerts/hook", "{\"url\":\"https://chat.example/\"}", 200);
@@ -169,8 +170,8 @@ START_TEST(a_paused_edit_does_not_lower_the_share)
     get(DEPLOYMENTS "/web");
     json_t *spec = json_object_get(response.json, "spec");
     json_t *pod = json_object_get(json_object_get(spec, "template"), "spec");
-    (void)json_object_set_new(spec, "paused", json_true());
-    (void)json_object_del(json_array_get(json_object_get(pod, "containers"), 0), "resources");
+    json_object_set_new(spec, "paused", json_true());
+    json_object_del(json_array_get(json_object_get(pod, "containers"), 0), "resources");
     char body[4096] = "";
     (void)json_dumpb(response.json, body, sizeof(body) - 1, JSON_COMPACT);
     call("PUT", DEPLOYMENTS "/web", body, 200);
@@ -221,9 +222,9 @@ START_TEST(a_reservation_is_named_only_to_those_who_may_read_it)
     ck_assert(timestamp_parse(field_text(first_of("reservations"), "lapseTime"), &lapse_wall_ms));
     ck_assert_uint_le(lapse_wall_ms - created_wall_ms - 300000, 1000);
     ck_assert_uint_eq(json_array_size(field_at(first_of("reservations"), "nodes")), 1);
-    (void)snprintf(body, sizeof(body), "{\"name\":\"u\",\"role\":%s}", viewers[_i].credential);
+    TEXT_FORMAT(body, "{\"name\":\"u\",\"role\":%s}", viewers[_i].credential);
     call("POST", "/shoal/v1/access", body, 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     ck_assert_int_eq(ask_as(&rig, token, "", "GET", viewers[_i].url, NULL, &response), 200);
     ck_assert_int_eq(strstr(response.text, "lapseTime") != NULL, viewers[_i].sees_reservation);
     ck_assert_int_eq(strstr(response.text, "secret") != NULL, viewers[_i].sees_name);

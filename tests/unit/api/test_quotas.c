@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/admission/limit_range.h"
 
@@ -85,7 +86,7 @@ START_TEST(the_least_resources_are_admitted)
         json_object_get(json_object_get(range, "spec"), "limits"), 1000, 256 << 20);
     char text[256] = "";
     const size_t chars = json_dumpb(least, text, sizeof(text) - 1, JSON_COMPACT);
-    snprintf(body, sizeof(body), POD("p", "%.*s"), (int)chars - 2, text + 1);
+    TEXT_FORMAT(body, POD("p", "%.*s"), (int)chars - 2, text + 1);
     again("POST", RANGES, cases[_i].range, 201);
     again("POST", PODS, body, 201);
     expect_text(cases[_i].requests);
@@ -231,7 +232,7 @@ static int create_node_ports(const char *namespace_name, int number, int ports_c
 {
     char url[64];
     struct buf body = BUF_INIT;
-    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/services", namespace_name);
+    TEXT_FORMAT(url, "/api/v1/namespaces/%s/services", namespace_name);
     buf_printf(&body,
                "{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"type\":\"NodePort\",\"ports\":[",
                number);
@@ -263,7 +264,7 @@ START_TEST(an_oversized_namespace_accepts_only_deletions)
     again("POST", QUOTAS, QUOTA("\"hard\":{\"pods\":\"10\"}"), 201);
     buf_printf(&body, "{\"spec\":{\"volumeName\":\"%0500000d\"}}", 0);
     for (int i = 0; i < 68; i++) {
-        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/c%d", i);
+        TEXT_FORMAT(key, "persistentvolumeclaims/default/c%d", i);
         rig_store(&rig, key, buf_text(&body));
     }
     buf_fini(&body);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define RBAC          "/apis/rbac.authorization.k8s.io/v1"
@@ -41,8 +42,8 @@ static int as_user(const char *user, const char *method, const char *url, const 
     char token[65], header[200];
     again("POST", "/shoal/v1/access", "{\"name\":\"owner\",\"role\":\"admin\",\"ttlSeconds\":1}",
           200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
-    (void)snprintf(header, sizeof(header), "Impersonate-User: %s\r\n", user);
+    TEXT_COPY(token, at(&response, "token"));
+    TEXT_FORMAT(header, "Impersonate-User: %s\r\n", user);
     int status = ask_as(&rig, token, header, method, url, body, &response);
     rig_turn(&rig, 1000);
     return status;
@@ -53,9 +54,9 @@ static const char *token_of(const char *account)
 {
     static char token[4096];
     char url[200];
-    (void)snprintf(url, sizeof(url), ACCOUNTS "/%s/token", account);
+    TEXT_FORMAT(url, ACCOUNTS "/%s/token", account);
     again("POST", url, "{\"spec\":{\"expirationSeconds\":600}}", 201);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
+    TEXT_COPY(token, at(&response, "status.token"));
     return token;
 }
 
@@ -116,8 +117,7 @@ static const struct {
 START_TEST(a_role_permits_exactly_its_rules)
 {
     char body[400];
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"r\"},\"rules\":[{%s}]}",
-                   rules[_i].rule);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"r\"},\"rules\":[{%s}]}", rules[_i].rule);
     again("POST", RBAC "/namespaces/default/roles", body, 201);
     ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, GRANT), 403);
     again("POST", RBAC "/namespaces/default/rolebindings",
@@ -170,8 +170,7 @@ START_TEST(a_binding_gives_its_role_to_its_subjects)
 {
     char url[200];
     bool whole = strcmp(bindings[_i].bindings, "clusterrolebindings") == 0;
-    (void)snprintf(url, sizeof(url), RBAC "/%s%s", whole ? "" : "namespaces/default/",
-                   bindings[_i].bindings);
+    TEXT_FORMAT(url, RBAC "/%s%s", whole ? "" : "namespaces/default/", bindings[_i].bindings);
     again("POST", url, bindings[_i].body, 201);
     int status =
         as_user(bindings[_i].user, bindings[_i].method, bindings[_i].url, DEPLOYMENT("web", 1));
@@ -250,7 +249,7 @@ END_TEST
 START_TEST(a_modified_token_is_rejected)
 {
     char token[4096];
-    (void)snprintf(token, sizeof(token), "%s", token_of("default"));
+    TEXT_COPY(token, token_of("default"));
     ck_assert_int_eq(as(token, "GET", "/api", NULL), 200);
     for (size_t i = 0; i < strlen(token); i += 7) {
         char before = token[i];
@@ -288,18 +287,17 @@ START_TEST(token_review_identifies_the_user)
 {
     char body[4200];
     const char *token = token_of("default");
-    (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\"}}", token);
+    TEXT_FORMAT(body, "{\"spec\":{\"token\":\"%s\"}}", token);
     again("POST", TOKEN_REVIEWS, body, 201);
     ck_assert_str_eq(at(&response, "status.user.username"),
                      "system:serviceaccount:default:default");
-    (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}",
-                   token);
+    TEXT_FORMAT(body, "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}", token);
     again("POST", TOKEN_REVIEWS, body, 201);
     ck_assert(
         !json_is_true(json_object_get(json_object_get(response.json, "status"), "authenticated")));
     again("POST", ACCOUNTS "/default/token", "{\"spec\":{\"audiences\":[\"vault\"]}}", 201);
-    (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}",
-                   at(&response, "status.token"));
+    TEXT_FORMAT(body, "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}",
+                at(&response, "status.token"));
     ck_assert_int_eq(as(at(&response, "status.token"), "GET", "/api", NULL), 401);
     again("POST", TOKEN_REVIEWS, body, 201);
     ck_assert(

@@ -8,6 +8,7 @@
 #include "api/peer_target.h"
 #include "api_internal.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "client.h"
 
@@ -24,7 +25,6 @@ static char authorization[100];
 static int peer_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
                      void **ret_peer, struct error *error)
 {
-    (void)context, (void)node, (void)error;
     peer = *callbacks;
     *ret_peer = &peer;
     buf_clear(&sent);
@@ -33,7 +33,6 @@ static int peer_open(void *context, uint64_t node, const struct api_peer_callbac
 
 static int peer_write(void *context, void *tunnel, struct bytes data, struct error *error)
 {
-    (void)context, (void)tunnel;
     if (write_failure != ERROR_NONE)
         return error_set(error, write_failure, "cannot write");
     buf_append(&sent, data.data, data.size_bytes);
@@ -42,7 +41,6 @@ static int peer_write(void *context, void *tunnel, struct bytes data, struct err
 
 static bool peer_is_writable(void *context, void *tunnel)
 {
-    (void)context, (void)tunnel;
     return true;
 }
 
@@ -79,8 +77,7 @@ static void setup(void)
     rig.host.peers.is_writable = peer_is_writable;
     EXPECT(&rig, "POST", "/shoal/v1/access",
            "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}", 200, &response);
-    (void)snprintf(authorization, sizeof(authorization), "Authorization: Bearer %s\r\n",
-                   at(&response, "token"));
+    TEXT_FORMAT(authorization, "Authorization: Bearer %s\r\n", at(&response, "token"));
     response_free(&response);
     add_node(0);
     rig_connect_as(&rig, &client, RIG_GUARDED);
@@ -96,7 +93,7 @@ static void teardown(void)
 static void get(const char *url, const char *headers, const char *body)
 {
     char all[400];
-    (void)snprintf(all, sizeof(all), "%s%s", authorization, headers);
+    TEXT_FORMAT(all, "%s%s", authorization, headers);
     put_request(&client, "GET", url, all, body);
 }
 
@@ -104,12 +101,12 @@ static void get(const char *url, const char *headers, const char *body)
 static void get_logs(const char *query, const char *headers, const char *body)
 {
     char url[200];
-    (void)snprintf(url, sizeof(url), PODS "/%%77eb/log%s", query);
+    TEXT_FORMAT(url, PODS "/%%77eb/log%s", query);
     get(url, headers, body);
-    (void)snprintf(url, sizeof(url),
-                   "GET /shoal/v1/ended?namespace=default&name=web&scope=%s HTTP/1.1\r\n"
-                   "Host: shoal\r\nConnection: close\r\n\r\n",
-                   rig.api->host.cluster_id);
+    TEXT_FORMAT(url,
+                "GET /shoal/v1/ended?namespace=default&name=web&scope=%s HTTP/1.1\r\n"
+                "Host: shoal\r\nConnection: close\r\n\r\n",
+                rig.api->host.cluster_id);
     ck_assert_str_eq(buf_text(&sent), url);
     peer_sends("HTTP/1.1 200 OK\r\n\r\n{\"node\":\"22\",\"ended\":5}");
     peer.on_closed(peer.context, NULL);
@@ -148,10 +145,9 @@ static void watch_at_peer(const char *headers)
     uint64_t revision = RIG_WALL_0 << 16;
     while (revision_issuer(rig.api, revision) != 0x22)
         ck_assert_uint_ne(++revision & 0xffff, 0);
-    (void)snprintf(url, sizeof(url), PODS "?watch=true&resourceVersion=%" PRIu64, revision);
-    (void)snprintf(all, sizeof(all),
-                   "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n%s",
-                   headers);
+    TEXT_FORMAT(url, PODS "?watch=true&resourceVersion=%" PRIu64, revision);
+    TEXT_FORMAT(all, "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n%s",
+                headers);
     get(url, all, "");
     ck_assert_ptr_nonnull(strstr(buf_text(&sent), "\r\nUpgrade: websocket\r\n"));
 }
@@ -221,7 +217,7 @@ START_TEST(a_body_is_never_forwarded_without_its_length)
 {
     char end[100];
     get_logs("", "Upgrade: SPDY/3.1\r\n", SECOND);
-    (void)snprintf(end, sizeof(end), "Content-Length: %zu\r\n\r\n" SECOND, strlen(SECOND));
+    TEXT_FORMAT(end, "Content-Length: %zu\r\n\r\n" SECOND, strlen(SECOND));
     ck_assert_ptr_nonnull(strstr(buf_text(&sent), end));
     ck_assert_ptr_null(strstr(buf_text(&sent), "Upgrade"));
 }
@@ -234,7 +230,7 @@ START_TEST(an_invalid_name_reaches_no_other_node)
 {
     char url[200];
     struct response response;
-    (void)snprintf(url, sizeof(url), PODS "/%s/log", bad_names[_i]);
+    TEXT_FORMAT(url, PODS "/%s/log", bad_names[_i]);
     get(url, "", "");
     take_response(&client, &response);
     ck_assert(response.status == 400 || response.status == 404);

@@ -25,7 +25,6 @@ static void teardown(void)
 
 static void count_release(void *state)
 {
-    (void)state;
     released_count++;
 }
 
@@ -42,7 +41,6 @@ static struct api_request *running_request(struct pending pending)
 
 static void note_response(void *user, const struct api_request *request)
 {
-    (void)user;
     status = request->response.status;
     ck_assert_ptr_nonnull(strstr(buf_text(&request->response.body), "gitVersion"));
 }
@@ -114,7 +112,6 @@ static bool is_paused;
 
 static void note_pause(void *state, bool paused)
 {
-    (void)state;
     is_paused = paused;
 }
 

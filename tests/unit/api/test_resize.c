@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -88,8 +89,8 @@ static void create(const char *url, const char *body)
     request("POST", url, body, 201);
     request("GET", PODS, NULL, 200);
     const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
-    (void)snprintf(pod_url, sizeof(pod_url), PODS "/%s", field_text(pod, "metadata.name"));
-    (void)snprintf(resize_url, sizeof(resize_url), "%s/resize", pod_url);
+    TEXT_FORMAT(pod_url, PODS "/%s", field_text(pod, "metadata.name"));
+    TEXT_FORMAT(resize_url, "%s/resize", pod_url);
     memcpy(pod_uid, rig.pod_uid, sizeof(pod_uid));
     report_cpu(0, "");
 }
@@ -269,16 +270,16 @@ START_TEST(only_cpu_and_memory_change)
     ck_assert_ptr_null(field_at(response.json, "metadata.labels.x"));
     ck_assert_ptr_null(field_at(response.json, "spec.hostPID"));
     request("PATCH", resize_url, "{'metadata':{'resourceVersion':'1'}}", 409);
-    (void)snprintf(url, sizeof(url), "%s?dryRun=All", resize_url);
+    TEXT_FORMAT(url, "%s?dryRun=All", resize_url);
     request("PATCH", url, TO("3"), 200);
     expect_state("1/1 2 2 2");
     request("GET", resize_url, NULL, 200);
     json_t *container = json_array_get(field_at(response.json, "spec.containers"), 0);
-    (void)json_object_set_new(field_at(container, "resources.requests"), "cpu", json_string("3"));
+    json_object_set_new(field_at(container, "resources.requests"), "cpu", json_string("3"));
     char *text = json_dumps(response.json, 0);
     request("PUT", resize_url, text, 200);
     free(text);
-    (void)snprintf(url, sizeof(url), "%s?fieldManager=test&force=true", resize_url);
+    TEXT_FORMAT(url, "%s?fieldManager=test&force=true", resize_url);
     send_as("PATCH", url, "application/apply-patch+yaml", TO("4"), 200);
     expect_state("3/3 4 4 2 InProgress");
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -47,8 +48,7 @@ static void call_workload(const char *method, const char *suffix, const char *ty
                           const char *body)
 {
     char url[200];
-    (void)snprintf(url, sizeof(url), "/apis/apps/v1/namespaces/default/%s/w%s", kind->plural,
-                   suffix);
+    TEXT_FORMAT(url, "/apis/apps/v1/namespaces/default/%s/w%s", kind->plural, suffix);
     call(method, url, type, body);
 }
 
@@ -61,29 +61,29 @@ static void pass(int seconds)
 static void apply(const char *fields)
 {
     char body[400];
-    (void)snprintf(body, sizeof(body),
-                   "{apiVersion: apps/v1, kind: %s, metadata: {name: w}, spec: {%s, selector: "
-                   "{matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: "
-                   "{containers: [{name: c, image: i}]}}}}",
-                   kind->name, fields);
+    TEXT_FORMAT(body,
+                "{apiVersion: apps/v1, kind: %s, metadata: {name: w}, spec: {%s, selector: "
+                "{matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: "
+                "{containers: [{name: c, image: i}]}}}}",
+                kind->name, fields);
     call_workload("PATCH", "?fieldManager=test&force=true", APPLY, body);
 }
 
 static void set_count(const char *suffix, int count)
 {
     char body[64];
-    (void)snprintf(body, sizeof(body), "{\"spec\":{\"replicas\":%d}}", count);
+    TEXT_FORMAT(body, "{\"spec\":{\"replicas\":%d}}", count);
     call_workload("PATCH", suffix, MERGE, body);
 }
 
 static void autoscale(const char *name, const char *fields)
 {
     char url[200], body[400];
-    (void)snprintf(url, sizeof(url), AUTOSCALERS "/%s?fieldManager=test", name);
-    (void)snprintf(body, sizeof(body),
-                   "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: "
-                   "%s}, spec: {%s, scaleTargetRef: {apiVersion: apps/v1, kind: %s, name: w}}}",
-                   name, fields, kind->name);
+    TEXT_FORMAT(url, AUTOSCALERS "/%s?fieldManager=test", name);
+    TEXT_FORMAT(body,
+                "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: "
+                "%s}, spec: {%s, scaleTargetRef: {apiVersion: apps/v1, kind: %s, name: w}}}",
+                name, fields, kind->name);
     call("PATCH", url, APPLY, body);
     pass(1);
 }

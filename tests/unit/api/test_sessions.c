@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 
 #define SESSION     "/shoal/v1/session"
@@ -30,7 +31,7 @@ static int as(const char *token, const char *method, const char *url)
 
 static void keep(const char *field, char ret_token[static TOKEN_BYTES])
 {
-    (void)snprintf(ret_token, TOKEN_BYTES, "%s", at(&response, field));
+    snprintf(ret_token, TOKEN_BYTES, "%s", at(&response, field));
 }
 
 static void log_in(const char *token, const char *url, char ret_session[static TOKEN_BYTES])
@@ -75,7 +76,7 @@ START_TEST(a_session_ends)
 {
     struct rig_connection watch;
     char header[TOKEN_BYTES + 32];
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", session);
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", session);
     rig_connect_as(&rig, &watch, RIG_GUARDED);
     put_request(&watch, "GET", PODS "?watch=1", header, "");
     rig_turn(&rig, 10);
@@ -96,7 +97,7 @@ START_TEST(a_logout_is_acknowledged_although_it_ends_its_own_token)
 {
     struct rig_connection connection;
     char header[TOKEN_BYTES + 32];
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", session);
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", session);
     rig.disk_is_slow = true;
     rig_connect_as(&rig, &connection, RIG_GUARDED);
     put_request(&connection, "DELETE", SESSION, header, "");
@@ -167,11 +168,11 @@ START_TEST(a_session_ends_with_its_authority_key)
     static const char *const steps[] = {"install\"", "use\",\"id\":2", "overlap\"", "overlap\""};
     struct rig_connection watch;
     char later[TOKEN_BYTES], header[TOKEN_BYTES + 32], body[64];
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", session);
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", session);
     rig_connect_as(&rig, &watch, RIG_GUARDED);
     put_request(&watch, "GET", PODS "?watch=1", header, "");
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        (void)snprintf(body, sizeof(body), "{\"action\":\"%s}", steps[i]);
+        TEXT_FORMAT(body, "{\"action\":\"%s}", steps[i]);
         as_admin("POST", "/shoal/v1/keys", body, 200);
         ck_assert_int_eq(as(session, "GET", PODS), 200);
     }
@@ -223,9 +224,8 @@ START_TEST(impersonation_does_not_outlive_the_session)
     struct rig_connection watch;
     char header[TOKEN_BYTES + 64];
     as_admin("POST", SESSION, NULL, 200);
-    (void)snprintf(header, sizeof(header),
-                   "Authorization: Bearer %s\r\nImpersonate-User: alice\r\n",
-                   at(&response, "token"));
+    TEXT_FORMAT(header, "Authorization: Bearer %s\r\nImpersonate-User: alice\r\n",
+                at(&response, "token"));
     rig_connect_as(&rig, &watch, RIG_GUARDED);
     put_request(&watch, "GET", PODS "?watch=1", header, "");
     rig_turn(&rig, 10);
@@ -253,14 +253,13 @@ START_TEST(users_learn_only_their_own_namespaces)
     static const char *const names[] = {"lab", "shop"}, *const users[] = {"alice", "bob"};
     char url[100], body[300];
     for (size_t i = 0; i < 2; i++) {
-        (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\"}}", names[i]);
+        TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\"}}", names[i]);
         as_admin("POST", "/api/v1/namespaces", body, 201);
-        (void)snprintf(url, sizeof(url),
-                       "/apis/rbac.authorization.k8s.io/v1/namespaces/%s/rolebindings", names[i]);
-        (void)snprintf(body, sizeof(body),
-                       "{\"metadata\":{\"name\":\"x\"},\"subjects\":[{\"kind\":\"User\",\"name\":"
-                       "\"%s\"}],\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"view\"}}",
-                       users[i]);
+        TEXT_FORMAT(url, "/apis/rbac.authorization.k8s.io/v1/namespaces/%s/rolebindings", names[i]);
+        TEXT_FORMAT(body,
+                    "{\"metadata\":{\"name\":\"x\"},\"subjects\":[{\"kind\":\"User\",\"name\":"
+                    "\"%s\"}],\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"view\"}}",
+                    users[i]);
         as_admin("POST", url, body, 201);
     }
     ck_assert_int_eq(as(session, "GET", SESSION), 200); /* Alice is confined to her namespace. */

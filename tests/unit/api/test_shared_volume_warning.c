@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/pod/compose_settings.h"
 
@@ -22,8 +23,8 @@ static void create_claim(const char *name, const char *mode)
 {
     char body[512];
     struct response response;
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":\"%s\"},"
         "\"spec\":{\"accessModes\":[\"%s\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}",
         name, mode);
@@ -59,8 +60,8 @@ START_TEST(a_rolling_update_with_two_writers_gets_a_warning)
     create_claim("once", "ReadWriteOnce");
     create_claim("many", "ReadWriteMany");
     create_claim("pod", "ReadWriteOncePod");
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"apps/"
         "v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"db\"},\"spec\":{%s\"selector\":{"
         "\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},"
@@ -164,7 +165,7 @@ START_TEST(a_second_writer_needs_a_confirmation)
         EXPECT(&rig, "POST", DEPLOYMENTS, writes[_i].existing, 201, &response);
         response_free(&response);
     }
-    (void)snprintf(dry_run, sizeof(dry_run), "%s?dryRun=All", writes[_i].url);
+    TEXT_FORMAT(dry_run, "%s?dryRun=All", writes[_i].url);
     /* The warning is repeated in the last round only if the 428 changed nothing. */
     for (int round = 0; round < (writes[_i].is_harmful ? 3 : 2); round++) {
         if (round == 1)
@@ -231,14 +232,13 @@ static bool put_sharer(const char *method, const char *name, const char *project
 {
     char url[128], body[1024];
     struct response response;
-    (void)snprintf(url, sizeof(url), DEPLOYMENTS "/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"" MODEL_LABEL_COMPOSE_PROJECT
-                   "\":\"%s\"}},\"spec\":{" RECREATE
-                   "\"selector\":{\"matchLabels\":{\"a\":\"%s\"}},"
-                   "\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":{\"volumes\":[{"
-                   "\"name\":\"v\"," ONCE "}],\"containers\":[{\"name\":\"c\",%s}]}}}}",
-                   name, project, name, name, container);
+    TEXT_FORMAT(url, DEPLOYMENTS "/%s", name);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"" MODEL_LABEL_COMPOSE_PROJECT
+                "\":\"%s\"}},\"spec\":{" RECREATE "\"selector\":{\"matchLabels\":{\"a\":\"%s\"}},"
+                "\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":{\"volumes\":[{"
+                "\"name\":\"v\"," ONCE "}],\"containers\":[{\"name\":\"c\",%s}]}}}}",
+                name, project, name, name, container);
     ask(&rig, method, strcmp(method, "PUT") == 0 ? url : DEPLOYMENTS, NULL, body, &response);
     ck_assert_msg(response.status / 100 == 2, "%s", response.text);
     bool is_warned = strstr(response.head, "SecondWriter: ") != NULL;
@@ -279,8 +279,8 @@ START_TEST(a_cordon_warns_of_pods_that_no_other_node_can_run)
     const json_t *node = json_array_get(json_object_get(response.json, "items"), 0);
     const char *name =
         json_string_value(json_object_get(json_object_get(node, "metadata"), "name"));
-    (void)snprintf(url, sizeof(url), "/api/v1/nodes/%s", name);
-    (void)snprintf(body, sizeof(body), CORDON, name);
+    TEXT_FORMAT(url, "/api/v1/nodes/%s", name);
+    TEXT_FORMAT(body, CORDON, name);
     response_free(&response);
     EXPECT(&rig, "POST", DEPLOYMENTS, DEPLOYMENT("web", 5), 201, &response);
     response_free(&response);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 
 #define ACCESS "/shoal/v1/access"
@@ -17,8 +18,8 @@ struct user {
 static int create_credential(const struct user *by, const char *name, const char *namespace_name)
 {
     char body[200];
-    (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"admin\",\"namespace\":\"%s\"}",
-                   name, namespace_name);
+    TEXT_FORMAT(body, "{\"name\":\"%s\",\"role\":\"admin\",\"namespace\":\"%s\"}", name,
+                namespace_name);
     if (by != NULL)
         return ask_as(&rig, by->token, "", "POST", ACCESS, body, &response);
     response_free(&response);
@@ -30,7 +31,7 @@ static struct user add_user(const char *name, const char *namespace_name)
 {
     struct user user;
     ck_assert_int_eq(create_credential(NULL, name, namespace_name), 200);
-    (void)snprintf(user.token, sizeof(user.token), "%s", at(&response, "token"));
+    TEXT_COPY(user.token, at(&response, "token"));
     return user;
 }
 
@@ -56,7 +57,7 @@ START_TEST(a_namespace_cannot_take_all_credentials)
     char name[16];
     int count = 0;
     do
-        (void)snprintf(name, sizeof(name), "user%d", count);
+        snprintf(name, sizeof(name), "user%d", count);
     while (create_credential(&shop, name, "shop") == 200 && ++count < 1000);
     ck_assert_int_eq(response.status, 429);
     ck_assert_int_eq(count, 449);
@@ -68,7 +69,7 @@ END_TEST
 static void hold_as(const struct user *user, struct rig_connection *connection, size_t queued_bytes)
 {
     char headers[100];
-    (void)snprintf(headers, sizeof(headers), "Authorization: Bearer %s\r\n", user->token);
+    TEXT_FORMAT(headers, "Authorization: Bearer %s\r\n", user->token);
     rig_connect_as(&rig, connection, RIG_GUARDED);
     put_request(connection, "GET", "/api", headers, "");
     connection->queued_bytes = queued_bytes;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
@@ -200,8 +201,8 @@ START_TEST(a_failed_pod_of_a_workload_is_replaced)
     rig_turn(&rig, 2000);
     again("GET", PODS, NULL, 200);
     const json_t *pod = json_array_get(field_at(response.json, "items"), 0);
-    (void)snprintf(url, sizeof(url), PODS "/%s/status", field_text(pod, "metadata.name"));
-    (void)snprintf(uid, sizeof(uid), "%s", field_text(pod, "metadata.uid"));
+    TEXT_FORMAT(url, PODS "/%s/status", field_text(pod, "metadata.name"));
+    TEXT_COPY(uid, field_text(pod, "metadata.uid"));
     patch(url, MERGE, "{'status':{'phase':'Failed'}}", 200);
     for (int i = 0; i < 5; i++)
         rig_turn(&rig, 2000);
@@ -217,10 +218,9 @@ START_TEST(a_condition_is_added_to_a_pod_of_a_workload_and_deleted_with_it)
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     rig_turn(&rig, 2000);
     again("GET", PODS, NULL, 200);
-    (void)snprintf(
-        pod, sizeof(pod), PODS "/%s",
-        field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
-    (void)snprintf(url, sizeof(url), "%s/status", pod);
+    TEXT_FORMAT(pod, PODS "/%s",
+                field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
+    TEXT_FORMAT(url, "%s/status", pod);
     patch(url, STRATEGIC, CONDITION("Checked"), 200);
     again("GET", pod, NULL, 200);
     ck_assert_str_eq(field_condition(response.json, "Checked"), "True");
@@ -297,7 +297,7 @@ START_TEST(metadata_needs_the_permission_to_change_the_object)
     char token[200];
     again("POST", INGRESSES, INGRESS, 201);
     again("POST", "/shoal/v1/access", "{\"name\":\"traefik\",\"role\":\"none\"}", 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    TEXT_COPY(token, at(&response, "token"));
     again("POST", RBAC "/clusterroles",
           "{metadata: {name: r}, rules: [{verbs: [update], apiGroups: ['*'], "
           "resources: [ingresses/status]}]}",
@@ -326,9 +326,8 @@ static const char *node_status_url(void)
 {
     static char url[200];
     again("GET", "/api/v1/nodes", NULL, 200);
-    (void)snprintf(
-        url, sizeof(url), "/api/v1/nodes/%s/status",
-        field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
+    TEXT_FORMAT(url, "/api/v1/nodes/%s/status",
+                field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
     return url;
 }
 
@@ -377,9 +376,8 @@ START_TEST(every_kind_with_a_status_has_the_subresource)
             model_status_check(kind->api_version, kind->name, NULL, MODEL_UNKNOWN_WARNED, &issues));
         bool has_status = issues.errors_count == 0;
         model_issues_fini(&issues);
-        (void)snprintf(url, sizeof(url), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
-                       kind->api_version);
-        (void)snprintf(name, sizeof(name), "%s/status", kind->plural);
+        TEXT_FORMAT(url, "/api%s/%s", kind->group[0] != '\0' ? "s" : "", kind->api_version);
+        TEXT_FORMAT(name, "%s/status", kind->plural);
         again("GET", url, NULL, 200);
         const json_t *found = field_find(field_at(response.json, "resources"), "name", name);
         ck_assert_msg((found != NULL) == has_status, "%s", name);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/object/storage_class.h"
@@ -126,7 +127,7 @@ START_TEST(a_claim_grows_if_its_class_and_its_quota_allow_it)
     call("POST", CLAIMS, CLAIM("data", ""), 201);
     settle();
     expect(CLAIMS "/data", "status.phase", "Bound");
-    (void)snprintf(volume, sizeof(volume), VOLUMES "/%s", at(&response, "spec.volumeName"));
+    TEXT_FORMAT(volume, VOLUMES "/%s", at(&response, "spec.volumeName"));
     expect(volume, "status.phase", "Bound");
     patch(CLAIMS "/data", GROW("2Gi"), 403);
     patch(CLAIMS "/data", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
@@ -206,10 +207,10 @@ END_TEST
 static void register_driver(const char *node)
 {
     char body[256];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
-                   "\"nodeID\":\"a\"}]}}",
-                   node);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
+                "\"nodeID\":\"a\"}]}}",
+                node);
     call("POST", "/apis/storage.k8s.io/v1/csinodes", body, 201);
     settle();
 }

@@ -15,7 +15,6 @@ static int exec_open(void *context, const uint8_t pod_uid[static 16],
                      const struct api_exec_callbacks *callbacks, void **ret_exec,
                      struct error *error)
 {
-    (void)context, (void)pod_uid, (void)options, (void)callbacks, (void)ret_exec;
     return error_set(error, ERROR_NOT_FOUND, "no container %.3s", "\xc3\xa9\xc3\xa9");
 }
 
@@ -23,7 +22,6 @@ static int dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t p
                      const struct api_dial_callbacks *callbacks, void **ret_dial,
                      struct error *error)
 {
-    (void)pod_uid, (void)port, (void)callbacks, (void)error;
     dials_count++;
     *ret_dial = context;
     return 0;
@@ -31,7 +29,6 @@ static int dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t p
 
 static void dial_close(void *context, void *dial)
 {
-    (void)context, (void)dial;
     dials_count--;
 }
 
@@ -77,7 +74,6 @@ static int exec_start(void *context, const uint8_t pod_uid[static 16],
                       const struct api_exec_callbacks *callbacks, void **ret_exec,
                       struct error *error)
 {
-    (void)pod_uid, (void)options, (void)error;
     process = *callbacks;
     process_input = BUF_INIT;
     *ret_exec = context;
@@ -86,19 +82,16 @@ static int exec_start(void *context, const uint8_t pod_uid[static 16],
 
 static void exec_write(void *context, void *exec, struct bytes data)
 {
-    (void)context, (void)exec;
     buf_append(&process_input, data.data, data.size_bytes);
 }
 
 static size_t exec_queued(void *context, void *exec)
 {
-    (void)context, (void)exec;
     return 0;
 }
 
 static void exec_close(void *context, void *exec)
 {
-    (void)context, (void)exec;
 }
 
 /* Requests an upgrade. Returns the number of bytes before the first frame. */

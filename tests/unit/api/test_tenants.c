@@ -8,6 +8,7 @@
 
 #include "auth/rbac.h"
 #include "auth/trust.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -55,7 +56,7 @@ static void add_user(const char *body, char ret_token[static 65])
 {
     response_free(&response);
     EXPECT(&rig, "POST", "/shoal/v1/access", quoted(body), 200, &response);
-    (void)snprintf(ret_token, 65, "%s", at(&response, "token"));
+    snprintf(ret_token, 65, "%s", at(&response, "token"));
 }
 
 static void setup(void)
@@ -137,8 +138,8 @@ static const char *const role_refs[] = {VIEW, "'roleRef':{'kind':'Role','name':'
 START_TEST(a_binding_does_not_affect_the_namespace_that_it_names)
 {
     char *before = observe_bank(), body[400];
-    (void)snprintf(body, sizeof(body), "{'metadata':{'name':'guest'},'subjects':[%s],%s}",
-                   subjects[_i / 2], role_refs[_i % 2]);
+    TEXT_FORMAT(body, "{'metadata':{'name':'guest'},'subjects':[%s],%s}", subjects[_i / 2],
+                role_refs[_i % 2]);
     expect(manager, "POST", BINDINGS, body, 201);
     expect_unchanged(before, "a creation");
     expect(manager, "PUT", BINDINGS "/guest", body, 200);
@@ -148,7 +149,7 @@ START_TEST(a_binding_does_not_affect_the_namespace_that_it_names)
     expect_unchanged(before, "an administrator's change");
 
     expect(root, "GET", BINDINGS "/guest", NULL, 200);
-    (void)json_object_del(json_object_get(response.json, "metadata"), "resourceVersion");
+    json_object_del(json_object_get(response.json, "metadata"), "resourceVersion");
     char *backup = json_dumps(response.json, 0);
     expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
     expect(root, "POST", BINDINGS, backup, 201);
@@ -161,7 +162,7 @@ START_TEST(a_binding_does_not_affect_the_namespace_that_it_names)
 
     expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
     expect(root, "POST", BINDINGS, GUEST(PROBE), 201);
-    (void)snprintf(body, sizeof(body), "{'subjects':[%s]}", subjects[_i / 2]);
+    TEXT_FORMAT(body, "{'subjects':[%s]}", subjects[_i / 2]);
     expect(manager, "PATCH", BINDINGS "/guest", body, 200);
     expect_unchanged(before, "a change of an administrator's binding");
     free(backup);
@@ -177,14 +178,14 @@ START_TEST(no_kind_affects_another_namespace)
     size_t created_count = 0;
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        (void)snprintf(path, sizeof(path), SAMPLES "/%s.yaml", info->plural);
+        TEXT_FORMAT(path, SAMPLES "/%s.yaml", info->plural);
         FILE *file = info->namespaced && info->writable ? fopen(path, "r") : NULL;
         if (file == NULL)
             continue;
         sample[fread(sample, 1, sizeof(sample) - 1, file)] = '\0';
         (void)fclose(file);
-        (void)snprintf(path, sizeof(path), "/%s/%s/namespaces/shop/%s",
-                       info->group[0] != '\0' ? "apis" : "api", info->api_version, info->plural);
+        TEXT_FORMAT(path, "/%s/%s/namespaces/shop/%s", info->group[0] != '\0' ? "apis" : "api",
+                    info->api_version, info->plural);
         created_count += ask_as(&rig, manager, "Content-Type: application/yaml\r\n", "POST", path,
                                 sample, &response) == 201;
         expect_unchanged(before, info->plural);
@@ -205,10 +206,10 @@ START_TEST(a_grant_to_a_neighbor_works_and_warns)
     ck_assert_ptr_null(strstr(response.head, "unknown annotation"));
     /* An administrator's request yields what a pod gets. A tenant's token stays confined. */
     expect(root, "POST", BANK "/serviceaccounts/default/token", "{}", 201);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
+    TEXT_COPY(token, at(&response, "status.token"));
     expect(token, "GET", SHOP_PODS, NULL, 200);
     expect(teller, "POST", BANK "/serviceaccounts/default/token", "{}", 201);
-    (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
+    TEXT_COPY(token, at(&response, "status.token"));
     expect(token, "GET", SHOP_PODS, NULL, 403);
 }
 END_TEST
@@ -244,7 +245,7 @@ static const char *role_of(const char *name, size_t rules_count)
         buf_printf(&text,
                    "%s{'apiGroups':['*'],'resourceNames':['%s'],'resources':['*'],'verbs':['*']}",
                    i > 0 ? "," : "", name);
-    (void)snprintf(role, sizeof(role), "%s]}", buf_text(&text));
+    TEXT_FORMAT(role, "%s]}", buf_text(&text));
     buf_fini(&text);
     return role;
 }
@@ -252,10 +253,10 @@ static const char *role_of(const char *name, size_t rules_count)
 static void bind_probe(const char *name, const char *role)
 {
     char body[300];
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'name':'%s'},'subjects':[" PROBE "," PROBE
-                   "],'roleRef':{'kind':'Role','name':'%s'}}",
-                   name, role);
+    TEXT_FORMAT(body,
+                "{'metadata':{'name':'%s'},'subjects':[" PROBE "," PROBE
+                "],'roleRef':{'kind':'Role','name':'%s'}}",
+                name, role);
     expect(manager, "POST", BINDINGS, body, 201);
 }
 
@@ -274,7 +275,7 @@ START_TEST(more_bindings_do_not_multiply_the_rules)
     bind_probe("first", "big");
     const uint64_t with_one = work_of_request(SHOP_PODS "/x", 403), before = work();
     for (int i = 0; i < 50; i++) {
-        (void)snprintf(name, sizeof(name), "b%d", i);
+        TEXT_FORMAT(name, "b%d", i);
         bind_probe(name, "big");
     }
     ck_assert_uint_lt(work() - before, 50 * 5000); /* A write parses only its own object. */
@@ -294,10 +295,10 @@ START_TEST(a_rules_review_stops_at_its_budget)
          name++) {
         char body[200];
         expect(root, "POST", RBAC "/clusterroles", role_of(*name, 1000), 201);
-        (void)snprintf(body, sizeof(body),
-                       "{'metadata':{'name':'%s'},'subjects':[" PROBE
-                       "],'roleRef':{'kind':'ClusterRole','name':'%s'}}",
-                       *name, *name);
+        TEXT_FORMAT(body,
+                    "{'metadata':{'name':'%s'},'subjects':[" PROBE
+                    "],'roleRef':{'kind':'ClusterRole','name':'%s'}}",
+                    *name, *name);
         expect(manager, "POST", BINDINGS, body, 201);
     }
     const uint64_t before = work();
@@ -315,14 +316,14 @@ START_TEST(small_writes_do_not_each_recheck_expensive_watches)
     expect(manager, "POST", ROLES, role_of("big", 1000), 201);
     bind_probe("big", "big");
     expect(manager, "POST", BINDINGS, GUEST(PROBE), 201);
-    (void)snprintf(text, sizeof(text), "Authorization: Bearer %s\r\n", probe);
+    TEXT_FORMAT(text, "Authorization: Bearer %s\r\n", probe);
     for (size_t i = 0; i < count; i++) {
         rig_connect_as(&rig, &watches[i], RIG_GUARDED);
         put_request(&watches[i], "GET", SHOP_PODS "?watch=true", text, "");
     }
     const uint64_t pass = count * work_of_request(SHOP_PODS, 200), before = work();
     for (int i = 0; i < 10; i++) {
-        (void)snprintf(text, sizeof(text), "{'metadata':{'labels':{'a':'%d'}}}", i);
+        TEXT_FORMAT(text, "{'metadata':{'labels':{'a':'%d'}}}", i);
         expect(manager, "PATCH", BINDINGS "/guest", text, 200);
         rig_turn(&rig, 1);
     }

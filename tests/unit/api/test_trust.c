@@ -6,6 +6,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -55,7 +56,7 @@ static void obtain(const char *token, const char *url, const char *body,
                    char ret_token[static 2048])
 {
     call(token, "", "POST", url, body, strstr(url, "/shoal/") != NULL ? 200 : 201);
-    (void)snprintf(ret_token, 2048, "%s%s", at(&response, "token"), at(&response, "status.token"));
+    snprintf(ret_token, 2048, "%s%s", at(&response, "token"), at(&response, "status.token"));
 }
 
 static const char *authors(void)
@@ -174,7 +175,7 @@ START_TEST(a_tenant_can_only_view_while_privileges_remain)
     obtain(NULL, ACCOUNTS "/own/token", "{}", borrowed); /* Like that of a pod. */
     patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
     post(owner, privileges[_i].url, privileges[_i].body, 201);
-    (void)snprintf(url, sizeof(url), "%s/%s", privileges[_i].url, at(&response, "metadata.name"));
+    TEXT_FORMAT(url, "%s/%s", privileges[_i].url, at(&response, "metadata.name"));
     patch(owner, DEFAULT, LEVEL("null"), 200);
     WARNS("tenants cannot write");
     post(tenant, MAPS, ANY, 403);
@@ -392,7 +393,7 @@ START_TEST(a_patch_does_not_lend_privileges)
 {
     char url[200];
     const int i = _i / 2;
-    (void)snprintf(url, sizeof(url), "%s/web?fieldManager=m", loans[i].collection);
+    TEXT_FORMAT(url, "%s/web?fieldManager=m", loans[i].collection);
     obtain(owner, ACCESS, _i % 2 == 0 ? TENANT : "{'name':'tenant','role':'edit'}", tenant);
     post(tenant, loans[i].collection, loans[i].object, 201);
     patch(tenant, url, "{'metadata':{'annotations':null}}", 200);
@@ -520,7 +521,6 @@ END_TEST
 static enum api_port_owner keep_even_ports(void *context, const char *namespace_name,
                                            enum model_protocol protocol, uint16_t port)
 {
-    (void)context, (void)namespace_name, (void)protocol;
     return port % 2 == 0 ? API_PORT_FOREIGN : API_PORT_FREE;
 }
 

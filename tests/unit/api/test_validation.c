@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -140,10 +141,10 @@ START_TEST(names_that_are_longer_than_a_key_stay_distinct)
 {
     char body[400], url[400];
     for (int i = 1; i <= 2; i++) {
-        (void)snprintf(body, sizeof(body), "{'metadata':{'name':'%0300d'}}", i);
+        TEXT_FORMAT(body, "{'metadata':{'name':'%0300d'}}", i);
         call("POST", IN(RBAC, "roles"), body, 201);
     }
-    (void)snprintf(url, sizeof(url), IN(RBAC, "roles/%0300d"), 2);
+    TEXT_FORMAT(url, IN(RBAC, "roles/%0300d"), 2);
     call("PUT", url, body, 200);
     ck_assert_str_eq(at(&response, "metadata.name"), strrchr(url, '/') + 1);
     call("DELETE", url, NULL, 200);

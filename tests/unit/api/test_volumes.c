@@ -5,6 +5,7 @@
 
 #include "../core/existing_object.h"
 #include "api/adopt.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -69,7 +70,6 @@ static int open_volume(void *context, const char *pvc, uint64_t to, uint32_t rev
                        void (*on_more)(void *user), void *user, void **ret_volume,
                        struct error *error)
 {
-    (void)context, (void)pvc, (void)to, (void)on_more, (void)user, (void)ret_volume;
     requested_revision = revision;
     return error_set(error, ERROR_UNAVAILABLE, "not yet");
 }
@@ -145,7 +145,6 @@ END_TEST
 
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes payload)
 {
-    (void)user, (void)message;
     replied = code;
     buf_clear(&reply);
     buf_append(&reply, payload.data, payload.size_bytes);
@@ -175,7 +174,7 @@ static void store_known(void)
     ck_assert(model_binding_key(CLAIM_KEY, known.claim_uid, key));
     struct store_object object = existing_object(rig.core, key);
     json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
-    (void)json_object_set_new(json, "spec", model_binding_encode(&known));
+    json_object_set_new(json, "spec", model_binding_encode(&known));
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     rig_store(&rig, key, body);
     free(body);
@@ -409,7 +408,6 @@ END_TEST
 
 static void measure(void *context, void (*done)(void *user, json_t *volumes), void *user)
 {
-    (void)context;
     done(user, json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "volumes", "name", "pvc-lost", "claim",
                          "persistentvolumeclaims/shop/old", "name", "pvc-sent", "state", "Moved"));
 }
@@ -453,7 +451,6 @@ END_TEST
 
 static uint64_t copied_bytes(void *context, uint64_t ticket)
 {
-    (void)context, (void)ticket;
     return 5;
 }
 
@@ -561,10 +558,9 @@ static void assign(void *context, const struct api_volume_assignment *assignment
                    void (*done)(void *user, const struct error *error), void *user)
 {
     struct error error = ERROR_INIT;
-    (void)context;
     ck_assert_str_eq(assignment->volume, "lost");
     assigned_count++;
-    (void)error_set(&error, ERROR_CONFLICT, "it is in use");
+    error_set(&error, ERROR_CONFLICT, "it is in use");
     done(user, assigning_fails ? &error : NULL);
 }
 
@@ -613,7 +609,6 @@ static struct {
 static void reserve(void *context, struct api_volume_assignment *assignment,
                     void (*done)(void *user, const struct error *error), void *user)
 {
-    (void)context;
     assignment->is_in_place = assignment->exchange;
     reservation.assignment = assignment;
     reservation.done = done;
@@ -622,7 +617,6 @@ static void reserve(void *context, struct api_volume_assignment *assignment,
 
 static void release(void *context, const struct api_volume_assignment *assignment)
 {
-    (void)context;
     ck_assert_ptr_eq(assignment, reservation.assignment);
     reservation.assignment = NULL;
 }
@@ -786,8 +780,7 @@ static char alerted[4096]; /* The body of the last request to the receiver of al
 static void post_alert(void *context, const char *url, struct bytes body,
                        void (*done)(void *user, const struct error *error), void *user)
 {
-    (void)context, (void)url;
-    (void)snprintf(alerted, sizeof(alerted), "%.*s", (int)body.size_bytes, (const char *)body.data);
+    TEXT_FORMAT(alerted, "%.*s", (int)body.size_bytes, (const char *)body.data);
     done(user, NULL);
 }
 
@@ -839,7 +832,7 @@ END_TEST
 static const char *volume_path(void)
 {
     static char path[512];
-    (void)snprintf(path, sizeof(path), "/api/v1/persistentvolumes/%s", look()->volume);
+    TEXT_FORMAT(path, "/api/v1/persistentvolumes/%s", look()->volume);
     return path;
 }
 

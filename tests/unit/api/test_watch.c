@@ -9,6 +9,7 @@
 #include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "changes/change_log.h"
 #include "changes/changes.h"
 #include "model/encoding/json_field.h"
@@ -33,7 +34,7 @@ static char revision[32]; /* From the last `keep_revision`. */
 static void again(const char *method, const char *url, const char *body, int status)
 {
     char local[256];
-    (void)snprintf(local, sizeof(local), "%s%s", url, method[0] != 'G' ? "?ack=local" : "");
+    TEXT_FORMAT(local, "%s%s", url, method[0] != 'G' ? "?ack=local" : "");
     response_free(&response);
     EXPECT(&rig, method, local, body, status, &response);
 }
@@ -67,12 +68,11 @@ static void write_config(const char *method, const char *name, const char *tier)
 {
     static unsigned count;
     char url[128], body[512];
-    (void)snprintf(url, sizeof(url), "%s%s%s", CONFIGS, method[1] == 'U' ? "/" : "",
-                   method[1] == 'U' ? name : "");
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"%s\","
-                   "\"labels\":{\"tier\":\"%s\"}},\"data\":{\"a\":\"%s\",\"n\":\"%u\"}}",
-                   name, tier, tier, count++);
+    TEXT_FORMAT(url, "%s%s%s", CONFIGS, method[1] == 'U' ? "/" : "", method[1] == 'U' ? name : "");
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"%s\","
+                "\"labels\":{\"tier\":\"%s\"}},\"data\":{\"a\":\"%s\",\"n\":\"%u\"}}",
+                name, tier, tier, count++);
     again(method, url, body, method[1] == 'U' ? 200 : 201);
 }
 
@@ -80,11 +80,11 @@ static void write_config(const char *method, const char *name, const char *tier)
 static void receive_config(const char *name, const char *tier)
 {
     char key[128], body[256];
-    (void)snprintf(key, sizeof(key), "configmaps/lab/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"labels\":{"
-                   "\"tier\":\"%s\"},\"name\":\"%s\",\"namespace\":\"lab\"}}",
-                   tier, name);
+    TEXT_FORMAT(key, "configmaps/lab/%s", name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"labels\":{"
+                "\"tier\":\"%s\"},\"name\":\"%s\",\"namespace\":\"lab\"}}",
+                tier, name);
     rig_store(&rig, key, body);
     rig_turn(&rig, 5);
 }
@@ -120,8 +120,7 @@ static void add_unreachable_peer(void)
 
 static void keep_revision(const json_t *object)
 {
-    (void)snprintf(revision, sizeof(revision), "%s",
-                   field_text(object, "metadata.resourceVersion"));
+    TEXT_COPY(revision, field_text(object, "metadata.resourceVersion"));
 }
 
 static void list(const char *url)
@@ -133,7 +132,7 @@ static void list(const char *url)
 /* Sets `revision` to that of a list that another node serves now. */
 static void list_elsewhere(void)
 {
-    (void)snprintf(revision, sizeof(revision), "%" PRIu64, rig.now.wall_ms << 16 | 0x8001);
+    TEXT_FORMAT(revision, "%" PRIu64, rig.now.wall_ms << 16 | 0x8001);
 }
 
 static void begin_with(const char *url, const char *query, const char *headers)
@@ -147,7 +146,7 @@ static void begin_with(const char *url, const char *query, const char *headers)
 static void resume(const char *url, const char *query)
 {
     char all[256];
-    (void)snprintf(all, sizeof(all), "%s&resourceVersion=%s", query, revision);
+    TEXT_FORMAT(all, "%s&resourceVersion=%s", query, revision);
     begin_with(url, all, "");
 }
 
@@ -165,11 +164,11 @@ static const char *summary(void)
         const char *name = field_text(event, "object.metadata.name");
         size_t used = strlen(text);
         if (strcmp(name, "kube-root-ca.crt") == 0) {
-            (void)json_array_remove(events, i);
+            json_array_remove(events, i);
             continue;
         }
-        (void)snprintf(text + used, sizeof(text) - used, "%s%s%s%s", i++ > 0 ? " " : "",
-                       field_text(event, "type"), name[0] != '\0' ? "/" : "", name);
+        snprintf(text + used, sizeof(text) - used, "%s%s%s%s", i++ > 0 ? " " : "",
+                 field_text(event, "type"), name[0] != '\0' ? "/" : "", name);
     }
     return text;
 }
@@ -214,7 +213,7 @@ START_TEST(an_event_is_sent_without_waiting_for_a_timer)
     for (int i = 0; i < 3; i++) {
         struct rig_connection writer;
         char body[64];
-        (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"c%d\"}}", i);
+        TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"c%d\"}}", i);
         rig_connect(&rig, &writer);
         put_request(&writer, "POST", CONFIGS, "", body);
         rig_hang_up(&writer);
@@ -316,7 +315,7 @@ START_TEST(an_event_from_another_node_has_expired)
         write_config("POST", "b", "x");
     expect("ADDED/a ADDED/b");
     keep_revision(object_of(1));
-    (void)snprintf(query, sizeof(query), "&resourceVersion=%s", revision);
+    TEXT_FORMAT(query, "&resourceVersion=%s", revision);
     begin_with(CONFIGS, query, "User-Agent: other\r\n");
     expect_expired();
     resume(CONFIGS, "");
@@ -354,9 +353,8 @@ static void receive_version(const char *name, uint64_t wall_ms)
     char key[128], body[256];
     struct wire_object object;
     struct buf payload = BUF_INIT;
-    (void)snprintf(key, sizeof(key), "configmaps/lab/%s", name);
-    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lab\"}}",
-                   name);
+    TEXT_FORMAT(key, "configmaps/lab/%s", name);
+    TEXT_FORMAT(body, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lab\"}}", name);
     wire_object_init(&object);
     object.key = bytes_of_string(key);
     object.version = (struct wire_version){.hlc = wall_ms << 16, .node = 0x22};
@@ -451,7 +449,7 @@ START_TEST(pods_that_are_deleted_with_their_workload_are_reported)
     char url[128];
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 2), 201);
     rig_turn(&rig, 3000);
-    (void)snprintf(url, sizeof(url), PODS "?%s", selectors[_i]);
+    TEXT_FORMAT(url, PODS "?%s", selectors[_i]);
     list(url);
     json_t *known = json_object();
     watcher_add_items(known, response.json);
@@ -592,7 +590,7 @@ START_TEST(initial_events_end_once)
 {
     char name[16];
     for (int i = 0; i < 60; i++) {
-        (void)snprintf(name, sizeof(name), "c%03d", i);
+        TEXT_FORMAT(name, "c%03d", i);
         write_config("POST", name, "x");
     }
     rig.look_us = 500; /* Four items per turn. */

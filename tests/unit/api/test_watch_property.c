@@ -9,6 +9,7 @@
 
 #include "api_internal.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "changes/change_log.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -60,11 +61,11 @@ static void write_config(void)
 {
     char url[128], body[256];
     unsigned name = (unsigned)prng_below(&prng, NAMES_COUNT);
-    (void)snprintf(url, sizeof(url), CONFIGS "/c%u", name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"name\":\"c%u\",\"labels\":{\"tier\":\"%c\"}},"
-                   "\"data\":{\"number\":\"%zu\"}}",
-                   name, "xyz"[prng_below(&prng, 3)], changes_count);
+    TEXT_FORMAT(url, CONFIGS "/c%u", name);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"name\":\"c%u\",\"labels\":{\"tier\":\"%c\"}},"
+                "\"data\":{\"number\":\"%zu\"}}",
+                name, "xyz"[prng_below(&prng, 3)], changes_count);
     if (request(one_in(3) ? "DELETE" : "PUT", url, body) == 404)
         ck_assert_int_eq(request("POST", CONFIGS, body), 201);
     ck_assert_msg(response.status < 300, "%s", response.text);
@@ -126,8 +127,7 @@ static void receive(struct informer *informer)
         }
         check_event(informer, event);
         watcher_apply(informer->known, event);
-        (void)snprintf(informer->revision, sizeof(informer->revision), "%s",
-                       field_text(event, "object.metadata.resourceVersion"));
+        TEXT_COPY(informer->revision, field_text(event, "object.metadata.resourceVersion"));
         informer->events_count++;
     }
     json_decref(events);
@@ -137,15 +137,13 @@ static void read_page(struct informer *informer, unsigned limit)
 {
     char url[QUERY_BYTES];
     if (informer->next_page[0] == '\0')
-        (void)json_object_clear(informer->known);
-    (void)snprintf(url, sizeof(url), "%s?%s&limit=%u&continue=%s", informer->url,
-                   informer->selector, limit, informer->next_page);
+        json_object_clear(informer->known);
+    TEXT_FORMAT(url, "%s?%s&limit=%u&continue=%s", informer->url, informer->selector, limit,
+                informer->next_page);
     ck_assert_int_eq(request("GET", url, ""), 200);
     watcher_add_items(informer->known, response.json);
-    (void)snprintf(informer->revision, sizeof(informer->revision), "%s",
-                   at(&response, "metadata.resourceVersion"));
-    (void)snprintf(informer->next_page, sizeof(informer->next_page), "%s",
-                   at(&response, "metadata.continue"));
+    TEXT_COPY(informer->revision, at(&response, "metadata.resourceVersion"));
+    TEXT_COPY(informer->next_page, at(&response, "metadata.continue"));
     informer->listed = informer->next_page[0] == '\0';
 }
 
@@ -154,8 +152,7 @@ static void reconnect(struct informer *informer)
     char query[QUERY_BYTES];
     if (informer->watch.connection != NULL)
         rig_hang_up(&informer->watch); /* Unread events are lost. */
-    (void)snprintf(query, sizeof(query), "&%s&resourceVersion=%s", informer->selector,
-                   informer->revision);
+    TEXT_FORMAT(query, "&%s&resourceVersion=%s", informer->selector, informer->revision);
     watcher_open(&rig, &informer->watch, informer->url, query, "");
 }
 
@@ -163,7 +160,7 @@ static void reconnect(struct informer *informer)
 static void move(struct informer *informer)
 {
     uint64_t revision = strtoull(informer->revision, NULL, 10);
-    (void)snprintf(informer->revision, sizeof(informer->revision), "%" PRIu64, revision | 0xffff);
+    TEXT_FORMAT(informer->revision, "%" PRIu64, revision | 0xffff);
     reconnect(informer);
 }
 
@@ -195,7 +192,7 @@ static void remove_revisions(json_t *known)
     json_t *item = NULL;
     json_object_foreach(known, name, item)
     {
-        (void)json_object_del(json_object_get(item, "metadata"), "resourceVersion");
+        json_object_del(json_object_get(item, "metadata"), "resourceVersion");
     }
 }
 

@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -66,7 +67,7 @@ static void set_patch(json_t *answer, const char *quoted)
     char *text = json_dumps(json, JSON_ENCODE_ANY);
     struct buf encoded = BUF_INIT;
     base64_encode(bytes_of_string(text), &encoded);
-    (void)json_object_update_new(
+    json_object_update_new(
         answer, json_pack("{s:s, s:s}", "patchType", "JSONPatch", "patch", buf_text(&encoded)));
     buf_fini(&encoded);
     free(text);
@@ -78,12 +79,12 @@ static void serve(const struct fake_request *request, struct fake_response *repl
     json_t *review = json_object_get(request->json, "request");
     json_t *answer = json_pack("{s:O, s:b}", "uid", json_object_get(review, "uid"), "allowed",
                                !string_has_prefix(request->target, "/deny"));
-    (void)json_array_append(reviews, review);
+    json_array_append(reviews, review);
     buf_printf(&paths, "%.*s", (int)strcspn(request->target, "?"), request->target);
     if (string_has_prefix(request->target, "/patch"))
         set_patch(answer, patch);
     if (string_has_prefix(request->target, "/lie"))
-        (void)json_object_update_new(answer, parse_quoted(lie));
+        json_object_update_new(answer, parse_quoted(lie));
     reply->delay_ms = delay_ms;
     reply->json = json_pack("{s:s, s:s, s:o}", "apiVersion", "admission.k8s.io/v1", "kind",
                             "AdmissionReview", "response", answer);
@@ -134,7 +135,7 @@ static int end(struct rig_connection *connection)
 static int send_request(const char *method, const char *url, const char *type, const char *body)
 {
     struct rig_connection connection;
-    (void)json_array_clear(reviews);
+    json_array_clear(reviews);
     buf_clear(&paths);
     begin(&connection, method, url, type, body);
     return end(&connection);
@@ -169,7 +170,7 @@ static void assert_subresource_denied(const struct subresource *subresource, con
         "{\"metadata\":{\"name\":\"thing\"},\"target\":{\"name\":\"m\"},"
         "\"spec\":{\"ephemeralContainers\":[{\"name\":\"e\",\"image\":\"e:1\"}]}}";
     char url[400];
-    (void)snprintf(url, sizeof(url), "%s/%s", object_url, subresource->name);
+    TEXT_FORMAT(url, "%s/%s", object_url, subresource->name);
     for (size_t i = 0; i < subresource->methods_count; i++) {
         const enum http1_method method = subresource->methods[i];
         const bool is_whole = strcmp(subresource->name, "status") == 0 ||
@@ -191,8 +192,8 @@ static void assert_kind_denied(const struct model_kind_info *kind, const char *c
                                const char *sample)
 {
     char url[300], apply_url[340];
-    (void)snprintf(url, sizeof(url), "%s/%s", collection, at(&response, "metadata.name"));
-    (void)snprintf(apply_url, sizeof(apply_url), "%s?fieldManager=a&force=true", url);
+    TEXT_FORMAT(url, "%s/%s", collection, at(&response, "metadata.name"));
+    TEXT_FORMAT(apply_url, "%s?fieldManager=a&force=true", url);
     CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
     for (int i = 0; i < 5; i++)
         rig_turn(&rig, 200);
@@ -217,7 +218,7 @@ static void assert_kind_denied(const struct model_kind_info *kind, const char *c
 static char *read_sample(const struct model_kind_info *kind)
 {
     char path[400], *text = NULL;
-    (void)snprintf(path, sizeof(path), SAMPLES "/%s.yaml", kind->plural);
+    TEXT_FORMAT(path, SAMPLES "/%s.yaml", kind->plural);
     FILE *file = fopen(path, "r");
     if (file == NULL)
         return kind->unreplicated && kind->writable ? strdup("{metadata: {name: thing}}") : NULL;
@@ -232,9 +233,8 @@ START_TEST(every_write_of_every_kind_is_admitted)
 {
     const struct model_kind_info *kind = model_kind_info((enum model_kind)_i);
     char collection[200], *sample = read_sample(kind);
-    (void)snprintf(collection, sizeof(collection), "/%s/%s%s/%s",
-                   kind->group[0] != '\0' ? "apis" : "api", kind->api_version,
-                   kind->namespaced ? "/namespaces/default" : "", kind->plural);
+    TEXT_FORMAT(collection, "/%s/%s%s/%s", kind->group[0] != '\0' ? "apis" : "api",
+                kind->api_version, kind->namespaced ? "/namespaces/default" : "", kind->plural);
     patch = "[{`op`:`add`, `path`:`/metadata/annotations`, `value`:{`mutated`:`yes`}}]";
     if (kind == &model_kind_node) {
         CALL("GET", collection, NULL, "", 200);
@@ -490,13 +490,12 @@ START_TEST(a_quarantined_configuration_blocks_all_but_administrators)
     char record[CORE_QUARANTINE_KEY_BYTES], body[200], as_user[120];
     struct rig_connection connection;
     POST("/shoal/v1/access", "{\"name\":\"a\",\"role\":\"edit\"}", 200);
-    (void)snprintf(as_user, sizeof(as_user), "Authorization: Bearer %s\r\n",
-                   at(&response, "token"));
+    TEXT_FORMAT(as_user, "Authorization: Bearer %s\r\n", at(&response, "token"));
     CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
     struct store_object object = existing_object(rig.core, key);
-    (void)snprintf(record, sizeof(record), CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
-                   object.version.hlc, object.version.node);
-    (void)snprintf(body, sizeof(body), "{\"key\":\"%s\"}", key);
+    TEXT_FORMAT(record, CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, object.version.hlc,
+                object.version.node);
+    TEXT_FORMAT(body, "{\"key\":\"%s\"}", key);
     rig_store(&rig, record, body);
     rig_connect_as(&rig, &connection, RIG_GUARDED);
     put_request(&connection, "POST", CONFIGMAPS, as_user, "{metadata: {name: a}}");
@@ -591,9 +590,9 @@ START_TEST(a_webhook_may_call_back_into_the_api)
 static void add_user(const char *name, char header[static 200])
 {
     char body[100];
-    (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"edit\"}", name);
+    TEXT_FORMAT(body, "{\"name\":\"%s\",\"role\":\"edit\"}", name);
     POST("/shoal/v1/access", body, 200);
-    (void)snprintf(header, 200, "Authorization: Bearer %s\r\n", at(&response, "token"));
+    snprintf(header, 200, "Authorization: Bearer %s\r\n", at(&response, "token"));
 }
 
 static void begin_as(struct rig_connection *connection, const char *header, const char *method,

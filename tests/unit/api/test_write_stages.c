@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "status/status.h"
@@ -76,7 +77,7 @@ static void suspend(int phase, const char *method, const char *url, const char *
                     const char *body)
 {
     char target[200];
-    (void)snprintf(target, sizeof(target), "%s?fieldManager=w", url);
+    TEXT_FORMAT(target, "%s?fieldManager=w", url);
     POST(configurations[phase], WEBHOOK);
     is_slow = true;
     rig_connect(&rig, &waiting);
@@ -178,10 +179,10 @@ static void store_status(const char *type)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], body[256];
     GET(WORKLOADS "/a", 200);
-    (void)snprintf(body, sizeof(body),
-                   "{\"after\":%" PRIu64 ",\"object\":\"deployments/team/a\",\"status\":"
-                   "{\"conditions\":[{\"status\":\"True\",\"type\":\"%s\"}]}}",
-                   RIG_WALL_0 + 60000, type);
+    TEXT_FORMAT(body,
+                "{\"after\":%" PRIu64 ",\"object\":\"deployments/team/a\",\"status\":"
+                "{\"conditions\":[{\"status\":\"True\",\"type\":\"%s\"}]}}",
+                RIG_WALL_0 + 60000, type);
     rig_store(&rig, status_key(response.json, key), body);
 }
 
@@ -355,7 +356,6 @@ static const struct {
 
 static void ignore_response(void *user, const struct api_request *request)
 {
-    (void)user, (void)request;
 }
 
 START_TEST(a_write_resumes_where_it_stopped_or_where_validation_began)

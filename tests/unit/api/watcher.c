@@ -43,9 +43,9 @@ void watcher_apply(json_t *known, const json_t *event)
 {
     const char *name = field_text(event, "object.metadata.name"), *type = field_text(event, "type");
     if (strcmp(type, "DELETED") == 0)
-        (void)json_object_del(known, name);
+        json_object_del(known, name);
     else if (strcmp(type, "BOOKMARK") != 0)
-        (void)json_object_set(known, name, json_object_get(event, "object"));
+        json_object_set(known, name, json_object_get(event, "object"));
 }
 
 void watcher_add_items(json_t *known, const json_t *list)
@@ -56,8 +56,8 @@ void watcher_add_items(json_t *known, const json_t *list)
     {
         /* Unlike the objects of a watch, items take their type from the list. */
         const char *kind = field_text(list, "kind");
-        (void)json_object_set_new(item, "kind", json_stringn(kind, strlen(kind) - strlen("List")));
-        (void)json_object_set(item, "apiVersion", json_object_get(list, "apiVersion"));
-        (void)json_object_set(known, field_text(item, "metadata.name"), item);
+        json_object_set_new(item, "kind", json_stringn(kind, strlen(kind) - strlen("List")));
+        json_object_set(item, "apiVersion", json_object_get(list, "apiVersion"));
+        json_object_set(known, field_text(item, "metadata.name"), item);
     }
 }

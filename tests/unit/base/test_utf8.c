@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "base/utf8.h"
 
 static const struct {
@@ -24,7 +25,7 @@ START_TEST(strings_are_truncated_or_repaired)
     char text[16];
     ck_assert_uint_eq(utf8_prefix(rows[_i].text, rows[_i].size_bytes_max).size_bytes,
                       rows[_i].prefix_bytes);
-    (void)snprintf(text, sizeof(text), "%s", rows[_i].text);
+    TEXT_COPY(text, rows[_i].text);
     utf8_repair(text);
     ck_assert_str_eq(text, rows[_i].repaired);
 }

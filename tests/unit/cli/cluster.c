@@ -116,14 +116,12 @@ static int tunnel_open(void *context, uint64_t node, const struct api_peer_callb
 
 static int tunnel_write(void *context, void *peer, struct bytes data, struct error *error)
 {
-    (void)context, (void)error;
     buf_append(&((struct tunnel *)peer)->input, data.data, data.size_bytes);
     return 0;
 }
 
 static void tunnel_close(void *context, void *peer)
 {
-    (void)context;
     ((struct tunnel *)peer)->is_closed = true;
 }
 
@@ -141,7 +139,7 @@ static void tunnel_pump(struct tunnel *tunnel)
     buf_clear(&tunnel->server.output);
     if (is_up && !tunnel->is_closed && !tunnel->server.close_asked)
         return;
-    (void)error_set(&error, ERROR_UNAVAILABLE, "the node is unreachable");
+    error_set(&error, ERROR_UNAVAILABLE, "the node is unreachable");
     if (!tunnel->is_closed)
         tunnel->callbacks.on_closed(tunnel->callbacks.context, is_up ? NULL : &error);
     enter_node(tunnel->to);

@@ -18,13 +18,11 @@ uint64_t __wrap_client_now_ms(struct client *client);
 
 void __wrap_client_sleep(struct client *client, uint32_t duration_ms)
 {
-    (void)client;
     cluster_run(duration_ms);
 }
 
 uint64_t __wrap_client_now_ms(struct client *client)
 {
-    (void)client;
     return cluster_boot_ms;
 }
 
@@ -69,7 +67,6 @@ static int stream_open(void *loop, const struct cli_stream_callbacks *callbacks,
                        struct error *error)
 {
     struct stream *stream = MEM_NEW(struct stream);
-    (void)error;
     stream->callbacks = *callbacks;
     rig_connect_as(&nodes[server_node].rig, &stream->connection, RIG_LOCAL);
     ck_assert_int_eq(uv_idle_init(loop, &stream->idle), 0);
@@ -84,19 +81,16 @@ static void stream_write(void *stream, struct bytes data)
 
 static bool stream_is_writable(void *stream)
 {
-    (void)stream;
     return true;
 }
 
 static void transport_fini(void *loop)
 {
-    (void)loop;
 }
 
 static int transport_init(uv_loop_t *loop, const struct cli_server *server,
                           struct cli_transport *ret_transport, struct error *error)
 {
-    (void)server, (void)error;
     *ret_transport = (struct cli_transport){.context = loop,
                                             .open = stream_open,
                                             .write = stream_write,
@@ -115,7 +109,7 @@ const char *shoal_exits(int code, int node, const char *input, const char *forma
     const char *words[WORDS_MAX + 1] = {NULL};
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(line, sizeof(line), format, arguments);
+    vsnprintf(line, sizeof(line), format, arguments);
     va_end(arguments);
     for (size_t i = 0; i < WORDS_MAX; i++)
         words[i] = strsep(&rest, " ");

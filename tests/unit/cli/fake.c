@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http1/framing.h"
 
 #define WRITABLE_BYTES ((size_t)64 << 10)
@@ -178,13 +179,11 @@ static void on_timer(uv_timer_t *timer)
 static int fake_open(void *context, const struct cli_stream_callbacks *callbacks, void **ret_stream,
                      struct error *error)
 {
-    (void)context;
-    (void)error;
     struct connection *connection = MEM_NEW(struct connection);
     connection->callbacks = *callbacks;
     ASSERT(uv_timer_init(agent.loop, &connection->timer) == 0);
     connection->timer.data = connection;
-    (void)uv_timer_start(&connection->timer, on_timer, 0, 1);
+    uv_timer_start(&connection->timer, on_timer, 0, 1);
     agent.opened_count++;
     *ret_stream = connection;
     return 0;
@@ -207,12 +206,10 @@ static bool fake_is_writable(void *stream)
 
 static void fake_fini(void *context)
 {
-    (void)context;
 }
 
 static bool fake_fail_over(void *context)
 {
-    (void)context;
     return true;
 }
 
@@ -226,7 +223,7 @@ static void describe_server(const struct cli_server *server)
         buf_printf(&text, " token=%s", server->token);
     if (server->tls_name != NULL)
         buf_printf(&text, " name=%s", server->tls_name);
-    (void)snprintf(fake_server, sizeof(fake_server), "%s", buf_text(&text));
+    TEXT_COPY(fake_server, buf_text(&text));
     buf_fini(&text);
 }
 
@@ -312,7 +309,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     };
     ASSERT(io.in != NULL && io.out != NULL && io.err != NULL);
     if (fake_input != NULL)
-        (void)fputs(fake_input, io.in);
+        fputs(fake_input, io.in);
     rewind(io.in);
     fake_script(script, script_count);
     run.code = cli_main(&program, &io, argc, argv);
@@ -351,14 +348,14 @@ static void remove_files(void)
     for (struct dirent *entry; files != NULL && (entry = readdir(files)) != NULL;)
         (void)unlinkat(dirfd(files), entry->d_name, 0);
     if (files != NULL)
-        (void)closedir(files);
+        closedir(files);
     (void)rmdir(directory);
 }
 
 const char *fake_directory(void)
 {
     if (directory[0] == '\0') {
-        (void)snprintf(directory, sizeof(directory), "/tmp/shoal-cli-XXXXXX");
+        TEXT_FORMAT(directory, "/tmp/shoal-cli-XXXXXX");
         ASSERT(mkdtemp(directory) != NULL);
         (void)atexit(remove_files);
     }
@@ -369,7 +366,7 @@ const char *fake_file(const char *name, const char *text)
 {
     ASSERT(paths_count < sizeof(paths) / sizeof(paths[0]));
     char *path = paths[paths_count++];
-    (void)snprintf(path, sizeof(paths[0]), "%s/%s", fake_directory(), name);
+    snprintf(path, sizeof(paths[0]), "%s/%s", fake_directory(), name);
     FILE *file = fopen(path, "wb");
     ASSERT(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
     return path;

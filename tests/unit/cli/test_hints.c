@@ -18,23 +18,16 @@
 static int open_stream(void *context, const struct cli_stream_callbacks *callbacks,
                        void **ret_stream, struct error *error)
 {
-    (void)context;
-    (void)callbacks;
-    (void)ret_stream;
     return error_set(error, ERROR_DENIED, REACHED);
 }
 
 static void fini_transport(void *context)
 {
-    (void)context;
 }
 
 static int create_transport(uv_loop_t *loop, const struct cli_server *server,
                             struct cli_transport *ret_transport, struct error *error)
 {
-    (void)loop;
-    (void)server;
-    (void)error;
     *ret_transport = (struct cli_transport){.open = open_stream, .fini = fini_transport};
     return 0;
 }
@@ -42,13 +35,11 @@ static int create_transport(uv_loop_t *loop, const struct cli_server *server,
 static int refuse_repair(const char *data_dir, bool accepts_loss, struct buf *ret_report,
                          struct error *error)
 {
-    (void)data_dir, (void)accepts_loss, (void)ret_report;
     return error_set(error, ERROR_UNAVAILABLE, REACHED);
 }
 
 static const char *no_environment(const char *name)
 {
-    (void)name;
     return NULL;
 }
 

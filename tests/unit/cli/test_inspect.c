@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "fake.h"
 #include "objects.h"
 
@@ -698,7 +699,7 @@ START_TEST(test_image_save)
     };
     char path[4096];
     char archive[8192] = "";
-    (void)snprintf(path, sizeof(path), "%s/web.tar", fake_directory());
+    TEXT_FORMAT(path, "%s/web.tar", fake_directory());
     struct fake_run run = FAKE_RUN(script, "image", "save", "web", "-o", path);
     ck_assert_int_eq(run.code, _i);
     FILE *file = fopen(path, "rbe");

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "fake.h"
 #include "os/file.h"
 #include "privileges.h"
@@ -44,8 +45,8 @@ static void expect_failure(struct fake_run run, const char *message)
 static const char *both_files(const char *first, const char *second)
 {
     static char paths[512];
-    (void)snprintf(paths, sizeof(paths), "%s:%s/missing:%s", fake_file("first", first),
-                   fake_directory(), fake_file("second", second));
+    TEXT_FORMAT(paths, "%s:%s/missing:%s", fake_file("first", first), fake_directory(),
+                fake_file("second", second));
     return paths;
 }
 

@@ -35,7 +35,6 @@ static void create_token(int left_s, struct buf *token)
 
 static int fetch(const struct cli_fetch *request, struct buf *body, struct error *error)
 {
-    (void)error;
     if (request->form == NULL) {
         buf_append_text(body,
                         "{\"issuer\":\"" ISSUER "\",\"authorization_endpoint\":\"" ISSUER "\"}");
@@ -63,7 +62,7 @@ static void save_login(int left_s)
     buf_printf(&pattern, "%s/.kube/cache/shoal/*", fake_home);
     ck_assert_int_eq(glob(buf_text(&pattern), 0, NULL, &found), 0);
     FILE *file = fopen(found.gl_pathv[0], "we");
-    (void)fprintf(file, "{\"id_token\":\"%s\",\"refresh_token\":\"a+b\"}", buf_text(&old_token));
+    fprintf(file, "{\"id_token\":\"%s\",\"refresh_token\":\"a+b\"}", buf_text(&old_token));
     (void)fclose(file);
     globfree(&found);
 }

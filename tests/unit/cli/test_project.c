@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "fake.h"
 #include "project/up_reach.h"
 
@@ -41,12 +42,12 @@ END_TEST
 START_TEST(up_refuses_to_switch_the_storage_of_a_service)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body),
-                   "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
-                   "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":["
-                   "{\"name\":\"v\",\"mountPath\":\"%s\"}]}],"
-                   "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}",
-                   _i == 0 ? "/data" : "/data/db");
+    TEXT_FORMAT(body,
+                "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":["
+                "{\"name\":\"v\",\"mountPath\":\"%s\"}]}],"
+                "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}",
+                _i == 0 ? "/data" : "/data/db");
     const struct fake_exchange script[] = {
         {.status = 404},
         {.status = 200, .body = "{}"}, /* The PVC. */
@@ -124,11 +125,11 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
     char body[512];
     const char *file = fake_file(
         "compose.yaml", "services: {db: {image: 'db:1'}, tool: {image: t, profiles: [p]}}\n");
-    (void)snprintf(body, sizeof(body),
-                   "{\"items\":[{" METADATA
-                   "\"%s\",\"annotations\":{\"compose.shoal.dev/directory\":\"%s\"}}}]}",
-                   origins[_i].workload,
-                   origins[_i].directory != NULL ? origins[_i].directory : fake_directory());
+    TEXT_FORMAT(body,
+                "{\"items\":[{" METADATA
+                "\"%s\",\"annotations\":{\"compose.shoal.dev/directory\":\"%s\"}}}]}",
+                origins[_i].workload,
+                origins[_i].directory != NULL ? origins[_i].directory : fake_directory());
     const struct fake_exchange script[] = {
         {.status = 200, .body = body}, NO_WORKLOADS, NOTHING, NOTHING, NO_ONE_OFFS, NO_USERS};
     const bool lists_users =
@@ -209,15 +210,14 @@ static const struct {
 START_TEST(up_keeps_a_service_with_its_host_directory)
 {
     char text[256], record[256], pods[1024];
-    (void)snprintf(text, sizeof(text),
-                   "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
-                   "deploy: {placement: {constraints: [%s]}}}}}",
-                   hosts[_i].constraint);
-    (void)snprintf(
-        record, sizeof(record),
-        "{\"metadata\":{\"annotations\":{\"host-paths.compose.shoal.dev/shop\":\"%s\"}}}",
-        hosts[_i].record);
-    (void)snprintf(pods, sizeof(pods), "{\"items\":[%s]}", hosts[_i].pods);
+    TEXT_FORMAT(text,
+                "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
+                "deploy: {placement: {constraints: [%s]}}}}}",
+                hosts[_i].constraint);
+    TEXT_FORMAT(record,
+                "{\"metadata\":{\"annotations\":{\"host-paths.compose.shoal.dev/shop\":\"%s\"}}}",
+                hosts[_i].record);
+    TEXT_FORMAT(pods, "{\"items\":[%s]}", hosts[_i].pods);
     const struct fake_exchange script[] = {
         ACCEPTED,
         RUNNING_DB,
@@ -285,10 +285,10 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
         {.status = 422, .body = "{\"kind\":\"Status\",\"message\":\"the next step\"}"},
     };
     char text[256];
-    (void)snprintf(text, sizeof(text),
-                   "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
-                   "deploy: {placement: {constraints: [%s]}}}}}",
-                   _i == 0 ? "" : "node.hostname == m3");
+    TEXT_FORMAT(text,
+                "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
+                "deploy: {placement: {constraints: [%s]}}}}}",
+                _i == 0 ? "" : "node.hostname == m3");
     struct fake_run run =
         fake_run_list(script, 12 + (size_t)_i,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
@@ -321,13 +321,12 @@ static const struct {
 START_TEST(up_pins_an_image_that_has_changed_and_keeps_the_pin)
 {
     char live[512], request[256];
-    (void)snprintf(live, sizeof(live),
-                   "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
-                   "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"image\":\"%s\"}]}}}}",
-                   pulls[_i].live_image);
-    (void)snprintf(request, sizeof(request),
-                   "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=%s",
-                   pulls[_i].chosen);
+    TEXT_FORMAT(live,
+                "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"image\":\"%s\"}]}}}}",
+                pulls[_i].live_image);
+    TEXT_FORMAT(request, "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=%s",
+                pulls[_i].chosen);
     struct fake_exchange script[9] = {
         ACCEPTED, {.status = 200, .body = live}, {.status = 200, .body = "{}"}};
     const struct fake_exchange rest[] = {IMAGE(""), {.status = 403}};
@@ -551,7 +550,7 @@ static const struct {
 START_TEST(rollback_chooses_the_last_other_revision_that_succeeded)
 {
     char body[1024];
-    (void)snprintf(body, sizeof(body), "{\"items\":[%s]}", histories[_i].revisions);
+    TEXT_FORMAT(body, "{\"items\":[%s]}", histories[_i].revisions);
     const struct fake_exchange script[] = {{.status = 200, .body = body}};
     struct fake_run run = FAKE_RUN(script, "rollback", "shop");
     ck_assert_int_eq(run.code, 1);

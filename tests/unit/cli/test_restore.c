@@ -83,9 +83,6 @@ static int each_object(const char *file, const char *data_dir,
                                      json_t *object, bool is_sealed),
                        void *context, struct error *error)
 {
-    (void)file;
-    (void)data_dir;
-    (void)error;
     for (size_t i = 0; i < sizeof(backup) / sizeof(backup[0]); i++) {
         const uint8_t uid[16] = {[6] = backup[i].is_generated ? 0x80 : 0x40};
         json_t *object = json_loads(backup[i].body, 0, NULL);

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "seal/random.h"
 #include "transport/token_file.h"
@@ -19,7 +20,6 @@ struct run {
 
 static const char *no_environment(const char *name)
 {
-    (void)name;
     return NULL;
 }
 
@@ -76,7 +76,7 @@ START_TEST(test_token)
     struct error error = ERROR_INIT;
     struct seal_cluster cluster, seen;
     ASSERT(mkdtemp(directory) != NULL && seal_init(&error) == 0);
-    (void)snprintf(path, sizeof(path), "%s/key", directory);
+    TEXT_FORMAT(path, "%s/key", directory);
     expect(RUN("token", "--data-dir", directory), 1, "", "no agent has run here yet");
     seal_random_cluster(&cluster);
     ASSERT(net_key_file_write(path, &cluster, &error) == 0);

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 
 #define LARGE_BYTES ((size_t)3 << 20)
@@ -30,7 +31,6 @@ struct echo_write {
 
 static void on_echoed(uv_write_t *write, int status)
 {
-    (void)status;
     mem_free(write);
 }
 
@@ -45,8 +45,6 @@ static void say(uv_stream_t *stream, const char *data, size_t size_bytes)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
     static char memory[65536];
-    (void)handle;
-    (void)suggested_bytes;
     *buffer = uv_buf_init(memory, sizeof(memory));
 }
 
@@ -60,7 +58,6 @@ static void close_peer(struct echo *echo)
 static void on_echo_shut(uv_shutdown_t *shutdown, int status)
 {
     struct echo *echo = shutdown->handle->data;
-    (void)status;
     mem_free(shutdown);
     close_peer(echo);
 }
@@ -71,7 +68,7 @@ static void on_heard(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *bu
     if (size_bytes < 0) {
         close_peer(echo);
     } else if (echo->reject) {
-        (void)uv_read_stop(stream);
+        uv_read_stop(stream);
         say(stream, "no", 2);
         ASSERT(uv_shutdown(MEM_NEW(uv_shutdown_t), stream, on_echo_shut) == 0);
     } else {
@@ -152,20 +149,20 @@ static void talk(struct mine *mine, const char *address)
         mine->transport.open(mine->transport.context, &callbacks, &mine->stream, &error), 0);
     pump(mine);
     while (!mine->closed)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
     mine->transport.fini(mine->transport.context);
 }
 
 static void setup(void)
 {
     ASSERT(uv_loop_init(&loop) == 0);
-    (void)snprintf(directory, sizeof(directory), "/tmp/shoal-cmd-XXXXXX");
+    TEXT_FORMAT(directory, "/tmp/shoal-cmd-XXXXXX");
     ASSERT(mkdtemp(directory) != NULL);
 }
 
 static void teardown(void)
 {
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     ck_assert_int_eq(rmdir(directory), 0);
 }
@@ -181,7 +178,7 @@ static void listen_at(struct echo *echo, const char *path)
 static const char *path_of(const char *name, const char *prefix)
 {
     static char text[128];
-    (void)snprintf(text, sizeof(text), "%s%s/%s", prefix, directory, name);
+    TEXT_FORMAT(text, "%s%s/%s", prefix, directory, name);
     return text;
 }
 
@@ -197,7 +194,7 @@ START_TEST(test_unix_socket_carries_large_transfers)
     ck_assert(mine.right);
     uv_close((uv_handle_t *)&echo.listener, NULL);
     close_peer(&echo);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
 }
 END_TEST
 
@@ -211,7 +208,7 @@ START_TEST(test_unix_response_before_the_end_of_the_request)
     ck_assert_uint_eq(mine.heard_bytes, 2);
     ck_assert_uint_gt(mine.to_write_bytes, 0);
     uv_close((uv_handle_t *)&echo.listener, NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
 }
 END_TEST
 
@@ -224,7 +221,7 @@ START_TEST(test_unix_socket_without_a_listener)
         strstr(mine.error.message, "no agent is listening at unix:/tmp/shoal-cmd-"));
     ck_assert_ptr_nonnull(strstr(mine.error.message, "is `shoal agent` running?"));
     /* A file that is not a socket. */
-    (void)close(open(path_of("f", ""), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+    close(open(path_of("f", ""), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
     struct mine file = {.to_write_bytes = 10};
     talk(&file, path_of("f", "unix:"));
     ck_assert_int_eq(file.error.code, ERROR_UNAVAILABLE);

@@ -116,7 +116,6 @@ END_TEST
 static int note(void *context, const struct model_file *file, struct error *error)
 {
     struct buf *text = context;
-    (void)error;
     buf_printf(text, "%s %o %zu;", file->path, file->mode, file->data.size_bytes);
     return 0;
 }
@@ -146,7 +145,6 @@ END_TEST
 
 static int note_owner(void *context, const struct model_file *file, struct error *error)
 {
-    (void)error;
     buf_printf(context, "%o %u;", file->mode, file->user);
     return 0;
 }

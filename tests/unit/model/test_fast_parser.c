@@ -153,7 +153,7 @@ START_TEST(a_list_of_any_strings_is_skipped)
         for (int i = 0; i < 8; i++) {
             char item[] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
             item[prng_below(&prng, 40)] = "\"\\[]{},|"[prng_below(&prng, 8)];
-            (void)json_array_append_new(list, json_stringn(item, prng_below(&prng, 40)));
+            json_array_append_new(list, json_stringn(item, prng_below(&prng, 40)));
         }
         model_json_write(list, &text);
         const size_t size_bytes = text.size_bytes;

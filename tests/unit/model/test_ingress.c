@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/decode/ingress.h"
 #include "support.h"
 
@@ -17,15 +18,15 @@ static struct model_ingress decode(const char *annotations)
     char text[2048];
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
-    (void)snprintf(text, sizeof(text),
-                   "apiVersion: networking.k8s.io/v1\n"
-                   "kind: Ingress\n"
-                   "metadata: {name: a, annotations: {%s}}\n"
-                   "spec:\n"
-                   "  defaultBackend: {service: {name: rest, port: {number: 1}}}\n"
-                   "  tls: [{hosts: ['*.safe.example'], secretName: s}]\n"
-                   "  rules: [{host: a.safe.example, " PATH_X "}, {host: plain.example}]\n",
-                   annotations);
+    TEXT_FORMAT(text,
+                "apiVersion: networking.k8s.io/v1\n"
+                "kind: Ingress\n"
+                "metadata: {name: a, annotations: {%s}}\n"
+                "spec:\n"
+                "  defaultBackend: {service: {name: rest, port: {number: 1}}}\n"
+                "  tls: [{hosts: ['*.safe.example'], secretName: s}]\n"
+                "  rules: [{host: a.safe.example, " PATH_X "}, {host: plain.example}]\n",
+                annotations);
     struct model_object object = load_one(text);
     ck_assert_msg(model_ingress_decode(canonical_bytes(&object), &ingress, &error) == 0, "%s",
                   error.message);
@@ -188,12 +189,12 @@ static const struct {
 START_TEST(auth_urls_are_decoded)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text), NGINX "%s", servers[_i].annotations);
+    TEXT_FORMAT(text, NGINX "%s", servers[_i].annotations);
     struct model_ingress ingress = decode(text);
     const struct model_forward_auth *auth = &ingress.access.forward;
-    (void)snprintf(text, sizeof(text), "%s %s%s %s/%s:%s %s %s", auth->method, auth->host,
-                   auth->path, auth->namespace_name, auth->service, auth->port,
-                   auth->response_fields, auth->signin);
+    TEXT_FORMAT(text, "%s %s%s %s/%s:%s %s %s", auth->method, auth->host, auth->path,
+                auth->namespace_name, auth->service, auth->port, auth->response_fields,
+                auth->signin);
     ck_assert_str_eq(text, servers[_i].expected);
     model_ingress_fini(&ingress);
 }
@@ -240,8 +241,8 @@ START_TEST(invalid_access_annotations_fail_closed)
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
     struct buf description = BUF_INIT;
-    (void)snprintf(
-        text, sizeof(text),
+    TEXT_FORMAT(
+        text,
         "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
         "\"annotations\":{\"" NGINX "%s\":\"%s\"},\"name\":\"a\",\"namespace\":\"default\"},"
         "\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"a\",\"port\":{\"number\":1}}}}}",

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/managed_fields.h"
 #include "model/patch/patch.h"
@@ -288,8 +289,8 @@ START_TEST(many_updaters_become_one_entry)
     struct run run = {.kind = model_kind_info(MODEL_KIND_CONFIGMAP)};
     for (int i = 0; i < 30; i++) {
         char manager[16], body[64];
-        (void)snprintf(manager, sizeof(manager), "m%d", i);
-        (void)snprintf(body, sizeof(body), "{'data':{'k%d':'v'}}", i);
+        TEXT_FORMAT(manager, "m%d", i);
+        TEXT_FORMAT(body, "{'data':{'k%d':'v'}}", i);
         write(&run, &(struct step){UPDATE, manager, body, NULL});
     }
     const json_t *entries = field_at(run.live, "metadata.managedFields");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/mlflow.h"
 
@@ -79,7 +80,7 @@ START_TEST(a_run_becomes_requests)
     ck_assert_ptr_null(model_mlflow_batch(typed_run(), typed_status(), "r", 1));
     expect(model_mlflow_end(typed_status(), "r"),
            "{\"end_time\":1780315205000,\"run_id\":\"r\",\"status\":\"FINISHED\"}");
-    (void)json_object_set_new(status, "phase", json_string("Failed"));
+    json_object_set_new(status, "phase", json_string("Failed"));
     expect(model_mlflow_end(typed_status(), "r"),
            "{\"end_time\":1780315205000,\"run_id\":\"r\",\"status\":\"FAILED\"}");
     ck_assert_str_eq(model_mlflow_experiment(typed_run()), "churn");
@@ -91,8 +92,8 @@ START_TEST(many_values_are_batched)
     json_t *outputs = field_at(json_array_get(json_object_get(status, "steps"), 0), "outputs");
     for (int i = 0; i < 150; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "x%d", i);
-        (void)json_object_set_new(outputs, name, json_string("1"));
+        TEXT_FORMAT(name, "x%d", i);
+        json_object_set_new(outputs, name, json_string("1"));
     }
     json_t *second = model_mlflow_batch(typed_run(), typed_status(), "r", 1);
     ck_assert_uint_eq(json_array_size(json_object_get(second, "metrics")), 51);
@@ -130,8 +131,8 @@ START_TEST(a_run_is_sent_once)
     set_status(model_mlflow_begin(typed_status(), NOW));
     set_status(model_mlflow_note(typed_status(), "abc", "", NOW));
     ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), MODEL_MLFLOW_NEVER);
-    (void)json_object_del(status, "mlflow");
-    (void)json_object_del(json_object_get(run, "spec"), "mlflow");
+    json_object_del(status, "mlflow");
+    json_object_del(json_object_get(run, "spec"), "mlflow");
     ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), MODEL_MLFLOW_NEVER);
 }
 END_TEST

@@ -106,7 +106,7 @@ START_TEST(copies_of_copies_are_limited)
     struct error error = ERROR_INIT;
     json_t *document = parse("{'a':[0,1,2,3,4,5,6,7,8,9]}"), *patch = json_array();
     for (int i = 0; i < 40; i++)
-        (void)json_array_append_new(
+        json_array_append_new(
             patch, json_pack("{s:s,s:s,s:s}", "op", "copy", "from", "/a", "path", "/a/-"));
     ck_assert_int_eq(model_patch_json(&document, patch, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);

@@ -46,7 +46,7 @@ static void check_reapply(struct subject *subject, const char *key, const json_t
     const struct model_managed_write write = {
         .kind = subject->kind, .after = first, .config = subject->config};
     json_t *managed = model_apply_managed(&write, &writer, NULL, NULL);
-    (void)json_object_set_new(json_object_get(live, "metadata"), "managedFields", managed);
+    json_object_set_new(json_object_get(live, "metadata"), "managedFields", managed);
     json_t *merged = model_apply_merge(live, subject->config, subject->kind, &writer);
     json_t *second = validate(merged);
     ck_assert_msg(json_equal(first, second), "%s %s: the second apply differs with %s: %s",
@@ -76,14 +76,14 @@ static void respell(struct subject *subject, json_t *item, const char *key)
         json_pack("[n, s, i, o, s+, s+, s+, s+, s+, s+]", "", 0, swap_case(text), text, "/", text,
                   "/.", "/", text, text, ".", text, " ", "0", text);
     for (size_t i = 0; i < json_array_size(spellings); i++) {
-        (void)json_object_set(item, key, json_array_get(spellings, i));
+        json_object_set(item, key, json_array_get(spellings, i));
         check_reapply(subject, key, json_array_get(spellings, i));
     }
     json_decref(spellings);
     if (original != NULL)
-        (void)json_object_set_new(item, key, original);
+        json_object_set_new(item, key, original);
     else
-        (void)json_object_del(item, key);
+        json_object_del(item, key);
 }
 
 static void walk(struct subject *subject, json_t *object, const struct model_schema_object *schema)

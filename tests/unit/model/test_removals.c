@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "support.h"
 
@@ -32,7 +33,7 @@ static void collect(json_t *json, struct fields *fields)
         ck_assert_uint_lt(fields->count, FIELDS_MAX);
         struct field *field = &fields->items[fields->count++];
         field->parent = json;
-        (void)snprintf(field->key, sizeof(field->key), "%s", key);
+        TEXT_COPY(field->key, key);
         collect(value, fields);
     }
 }
@@ -64,13 +65,13 @@ static void load(json_t *document)
 static json_t *take(const struct field *field)
 {
     json_t *value = json_incref(json_object_get(field->parent, field->key));
-    (void)json_object_del(field->parent, field->key);
+    json_object_del(field->parent, field->key);
     return value;
 }
 
 static void restore(const struct field *field, json_t *value)
 {
-    (void)json_object_set_new(field->parent, field->key, value);
+    json_object_set_new(field->parent, field->key, value);
 }
 
 START_TEST(any_two_fields_may_be_missing)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
 
@@ -13,7 +14,7 @@ static uint64_t minute_of(const char *text)
 {
     char full[TIMESTAMP_TEXT_BYTES_MAX];
     wall_ms_t wall_ms = 0;
-    (void)snprintf(full, sizeof(full), "%s:00Z", text);
+    TEXT_FORMAT(full, "%s:00Z", text);
     ck_assert_msg(timestamp_parse(full, &wall_ms), "%s", text);
     return wall_ms / 60000;
 }

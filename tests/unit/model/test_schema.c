@@ -6,6 +6,7 @@
 
 #include "../../../src/model/schema/tables.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
 #include "support.h"
@@ -147,7 +148,7 @@ START_TEST(every_field_of_a_wide_table_is_found)
     const struct model_schema_object object = {"", fields, 300, NULL};
     char names[300][8];
     for (int i = 0; i < 300; i++) {
-        (void)snprintf(names[i], sizeof(names[i]), "f%d", i);
+        TEXT_FORMAT(names[i], "f%d", i);
         fields[i] = (struct model_schema_field){.name = names[i]};
     }
     model_schema_sort(fields, 300);

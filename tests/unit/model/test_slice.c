@@ -25,9 +25,9 @@ static json_t *draw(struct prng *prng, unsigned depth)
     for (uint64_t left = prng_below(prng, 5); left > 0; left--) {
         json_t *value = draw(prng, depth + 1);
         if (type == 2)
-            (void)json_array_append_new(json, value);
+            json_array_append_new(json, value);
         else
-            (void)json_object_set_new(json, keys[prng_below(prng, COUNT(keys))], value);
+            json_object_set_new(json, keys[prng_below(prng, COUNT(keys))], value);
     }
     return json;
 }
@@ -106,7 +106,7 @@ START_TEST(a_hollow_object_gets_its_members_back)
     struct buf text = BUF_INIT;
     json_auto_t *hollow = slice_parse_hollow(body, false);
     ck_assert(_i > 0 || json_is_null(json_array_get(json_object_get(hollow, "spec"), 0)));
-    (void)json_object_set_new(json_object_get(hollow, "metadata"), "x", json_true());
+    json_object_set_new(json_object_get(hollow, "metadata"), "x", json_true());
     model_json_write_sorted(hollow, &text);
     ck_assert_str_eq(buf_text(&text), edits[_i][1]);
     buf_fini(&text);

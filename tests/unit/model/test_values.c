@@ -340,7 +340,6 @@ END_TEST
 
 static const char *lookup(const char *name, void *context)
 {
-    (void)context;
     return strcmp(name, "A") == 0 ? "value" : strcmp(name, "B") == 0 ? "$(A)" : NULL;
 }
 

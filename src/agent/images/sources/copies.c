@@ -11,20 +11,19 @@
 
 const char *source_copy_image(const char *name, char ret_image[static IMAGE_REFERENCE_BYTES_MAX])
 {
-    (void)snprintf(ret_image, IMAGE_REFERENCE_BYTES_MAX, SOURCE_IMAGE_PREFIX "%s:data", name);
+    snprintf(ret_image, IMAGE_REFERENCE_BYTES_MAX, SOURCE_IMAGE_PREFIX "%s:data", name);
     return ret_image;
 }
 
 void source_copy_name(const char *image, char ret_name[static MODEL_SOURCE_NAME_BYTES])
 {
     const char *name = image + strlen(SOURCE_IMAGE_PREFIX);
-    (void)snprintf(ret_name, MODEL_SOURCE_NAME_BYTES, "%.*s", (int)strcspn(name, ":"), name);
+    snprintf(ret_name, MODEL_SOURCE_NAME_BYTES, "%.*s", (int)strcspn(name, ":"), name);
 }
 
 static void on_copy_written(void *user, enum error_code code, const char *message,
                             struct bytes object)
 {
-    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
         agent_warn("cannot update the record of a source volume: %s", message);
 }
@@ -51,5 +50,5 @@ void source_copy_withdraw(struct agent *agent, const struct model_source_copy *c
 
 void source_copy_note_use(struct agent *agent, const char *name)
 {
-    (void)json_object_set_new(agent->images->used_sources, name, json_true());
+    json_object_set_new(agent->images->used_sources, name, json_true());
 }

@@ -80,7 +80,7 @@ void source_expiry_run(struct agent *agent)
     if (!core_synced(agent->core))
         return;
     core_each_source_copy(agent->core, review_record, agent);
-    (void)json_object_clear(agent->images->used_sources);
+    json_object_clear(agent->images->used_sources);
     add_stale_downloads(agent, &garbage);
     image_store_list(agent->image_store, &list);
     for (size_t i = 0; i < list.count; i++) {

@@ -14,6 +14,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "http/client.h"
 #include "images/images_internal.h"
@@ -57,8 +58,8 @@ struct fetch_pod {
 /* Formats "NAMESPACE/NAME". The name is unique, because the record's `blob` is. */
 static void format_pod_key(const struct model_source_copy *copy, char key[static POD_KEY_BYTES])
 {
-    (void)snprintf(key, POD_KEY_BYTES, "%.*s/fetch-%.10s", (int)strcspn(copy->name, "."),
-                   copy->name, copy->blob + strlen("sha256:"));
+    snprintf(key, POD_KEY_BYTES, "%.*s/fetch-%.10s", (int)strcspn(copy->name, "."), copy->name,
+             copy->blob + strlen("sha256:"));
 }
 
 bool fetch_pod_is_in_use(const struct agent *agent, const char *pod_key)
@@ -70,8 +71,8 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
 {
     char pod_key[POD_KEY_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX];
     format_pod_key(copy, pod_key);
-    (void)json_object_del(agent->images->fetch_pods, pod_key);
-    (void)snprintf(key, sizeof(key), "pods/%s", pod_key);
+    json_object_del(agent->images->fetch_pods, pod_key);
+    TEXT_FORMAT(key, "pods/%s", pod_key);
     /* If this fails, the pod's node deletes it like that of an abandoned build. */
     host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, NULL, NULL);
 }
@@ -85,7 +86,7 @@ static json_t *fetch_pod_resources(const struct fetch_pod *pod)
     CORE_OBJECTS_FOREACH (range, pod->agent->core,
                           model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix))
         KUBE_FOREACH (item, KUBE_OF(limit_range, range)->spec->limits)
-            (void)json_array_append_new(items, slice_parse(item->json));
+            json_array_append_new(items, slice_parse(item->json));
     return model_limitrange_least(items, LIMIT_CPU_MILLI, LIMIT_MEMORY_BYTES);
 }
 
@@ -114,7 +115,7 @@ static json_t *fetch_pod_manifest(const struct fetch_pod *pod)
         "operator", "Exists", "restartPolicy", "Never", "terminationGracePeriodSeconds", 0,
         "automountServiceAccountToken", 0, "enableServiceLinks", 0, "containers", container);
     if (needs_user_namespace(pod))
-        (void)json_object_set_new(spec, "hostUsers", json_false());
+        json_object_set_new(spec, "hostUsers", json_false());
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:o}", "apiVersion", "v1", "kind", "Pod",
                      "metadata", "name", strchr(pod->key, '/') + 1, "labels",
                      MODEL_SOURCE_POD_LABEL, "true", "spec", spec);
@@ -142,10 +143,10 @@ static void prepare_pod(void *owner, void *context)
     struct fetch_pod *pod = context;
     const char *secret = field_text(pod->attributes, "secret");
     if (agent->closing) {
-        (void)error_set(&pod->error, ERROR_UNAVAILABLE, "the agent is stopping");
+        error_set(&pod->error, ERROR_UNAVAILABLE, "the agent is stopping");
     } else if (secret[0] == '\0' || read_credentials(pod, secret, &pod->error) == 0) {
         pod->manifest = fetch_pod_manifest(pod);
-        (void)json_object_set_new(agent->images->fetch_pods, pod->key, json_true());
+        json_object_set_new(agent->images->fetch_pods, pod->key, json_true());
     }
 }
 
@@ -168,13 +169,11 @@ static int create_pod(struct fetch_pod *pod, struct error *error)
     struct http_url url = {.host = "localhost", .port = 80};
     struct http_exchange *exchange = NULL;
     buf_auto_t response = BUF_INIT;
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s/shoal.sock",
-                   pod->agent->options->run_dir);
-    (void)snprintf(url.target, sizeof(url.target), "/api/v1/namespaces/%s/pods",
-                   pod->namespace_name);
+    TEXT_FORMAT(address.sun_path, "%s/shoal.sock", pod->agent->options->run_dir);
+    TEXT_FORMAT(url.target, "/api/v1/namespaces/%s/pods", pod->namespace_name);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof(address)) < 0) {
-        (void)error_set_errno(error, errno, "cannot reach the API");
+        error_set_errno(error, errno, "cannot reach the API");
         fd_close(fd);
         return -1;
     }
@@ -207,8 +206,8 @@ static int start_fetcher(struct fetch_pod *pod, const struct runtime_join *join,
     if (builder_start(join, builder_fd, &pod->builder, error) < 0)
         return -1;
     json_t *setup = builder_setup(join, pod->namespace_name);
-    (void)json_object_set(setup, "source", pod->attributes);
-    (void)json_object_set(setup, "secret", pod->secret != NULL ? pod->secret : json_null());
+    json_object_set(setup, "source", pod->attributes);
+    json_object_set(setup, "secret", pod->secret != NULL ? pod->secret : json_null());
     builder_send(pod->builder.control_fd, setup);
     return 0;
 }
@@ -239,7 +238,7 @@ static void join_pod(void *owner, void *context)
     arena_init(&arena, 0);
     if (runtime_join_container(agent->runtime, id, &arena, &join, &not_running) == 0) {
         (void)start_fetcher(pod, &join, &pod->error);
-        (void)close(join.netns_fd);
+        close(join.netns_fd);
     }
     arena_fini(&arena);
 }

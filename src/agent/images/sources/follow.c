@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "cluster/peer_request.h"
 #include "os/clock.h"
 
@@ -100,7 +101,7 @@ static int request_checksum(struct follower *follower, struct image_tree_transfe
     if (file->checksum_id[0] != '\0' &&
         request_tree_file(follower, &request, file->checksum_id, error) < 0)
         return -1;
-    (void)snprintf(file->checksum, sizeof(file->checksum), "%s", buf_text(&text));
+    TEXT_COPY(file->checksum, buf_text(&text));
     return 0;
 }
 

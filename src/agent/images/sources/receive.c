@@ -8,6 +8,7 @@
 #include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "copies.h"
 #include "fetch_pod.h"
 #include "follow.h"
@@ -311,8 +312,7 @@ static void leave_queue(struct reception *reception, const struct error *error)
                                   !atomic_load(&reception->progress->cancelled);
     own->state = MODEL_COPY_FAILED;
     own->position = reception->plan.position_max;
-    (void)snprintf(own->error, sizeof(own->error), "%.*s", (int)sizeof(own->error) - 1,
-                   error->message);
+    TEXT_FORMAT(own->error, "%.*s", (int)sizeof(own->error) - 1, error->message);
     jobs_call(reception->agent->jobs, is_sources_fault ? publish_on_loop : withdraw_on_loop, own);
 }
 

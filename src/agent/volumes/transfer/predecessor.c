@@ -78,28 +78,28 @@ static bool is_newest_predecessor(struct predecessors *search, bool is_last, uin
 static void weigh_unknown(struct predecessors *search, const char *node, const char *why)
 {
     if (is_newest_predecessor(search, true, MODEL_COPY_UNKNOWN))
-        (void)error_set(&search->advice, ERROR_UNAVAILABLE,
-                        "node %s may have earlier data of this PVC: %.800s", node, why);
+        error_set(&search->advice, ERROR_UNAVAILABLE,
+                  "node %s may have earlier data of this PVC: %.800s", node, why);
 }
 
 static void weigh_volume(struct predecessors *search, const char *node, const char *volume,
                          bool is_last, uint64_t changed_ms)
 {
     if (is_newest_predecessor(search, is_last, changed_ms))
-        (void)error_set(&search->advice, ERROR_CONFLICT,
-                        "node %s has the data of an earlier PVC of this name; run `shoal volume "
-                        "adopt %s %s -n %s%s`, or delete that volume to start empty",
-                        node, volume, search->key.name, search->key.namespace_name,
-                        strcmp(node, search->agent->name) == 0 ? "" : " --replace");
+        error_set(&search->advice, ERROR_CONFLICT,
+                  "node %s has the data of an earlier PVC of this name; run `shoal volume "
+                  "adopt %s %s -n %s%s`, or delete that volume to start empty",
+                  node, volume, search->key.name, search->key.namespace_name,
+                  strcmp(node, search->agent->name) == 0 ? "" : " --replace");
 }
 
 static void weigh_replica(struct predecessors *search, const char *node, uint64_t changed_ms)
 {
     if (is_newest_predecessor(search, false, changed_ms))
-        (void)error_set(&search->advice, ERROR_CONFLICT,
-                        "node %s has a replica of an earlier PVC of this name, which you can "
-                        "adopt or delete as an orphaned volume within 10 minutes",
-                        node);
+        error_set(&search->advice, ERROR_CONFLICT,
+                  "node %s has a replica of an earlier PVC of this name, which you can "
+                  "adopt or delete as an orphaned volume within 10 minutes",
+                  node);
 }
 
 static bool weigh_own_volume(void *context, const char *name, struct bytes about)
@@ -139,8 +139,8 @@ static void list_peers_to_ask(void *owner, void *context)
         for (size_t i = 0; i < member->problems_count; i++)
             if (!member->self && (is_up || member->listed) &&
                 problem_concerns(&member->problems[i], search->claim_key))
-                (void)json_object_setn_new(search->peers, (const char *)name.data, name.size_bytes,
-                                           json_integer(is_up ? (json_int_t)member->node : 0));
+                json_object_setn_new(search->peers, (const char *)name.data, name.size_bytes,
+                                     json_integer(is_up ? (json_int_t)member->node : 0));
     }
 }
 
@@ -159,9 +159,9 @@ static void weigh_peer(struct predecessors *search, const char *name, uint64_t n
     peer_target_auto_t target = PEER_TARGET("/shoal/v1/volumes/here");
     buf_auto_t body = {.limit_bytes = LISTING_BYTES_MAX};
     if (node == 0)
-        (void)error_set(
-            &error, ERROR_UNAVAILABLE,
-            "it is down. Bring it back, or give up its data with `shoal node remove %s`", name);
+        error_set(&error, ERROR_UNAVAILABLE,
+                  "it is down. Bring it back, or give up its data with `shoal node remove %s`",
+                  name);
     else if (peer_get(jobs, node, &target, LISTING_MS_MAX, jobs_closing(jobs), &exchange, &error) ==
              0)
         (void)http_read_all(exchange, LISTING_BYTES_MAX, &body, &error);

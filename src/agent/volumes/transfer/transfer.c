@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/peer_request.h"
 #include "fetch.h"
 #include "model/encoding/json_field.h"
@@ -31,14 +32,14 @@ void fetch_init(struct fetch *fetch, struct agent *agent, const char *claim_key,
                             .binding = *binding,
                             .started_wall_ms = agent_now().wall_ms,
                             .dedicated_bytes = pvc_sizing(agent, claim_key).dedicated_bytes};
-    (void)snprintf(fetch->pvc, sizeof(fetch->pvc), "%s", claim_key);
-    (void)model_uid_format(binding->claim_uid, fetch->uid);
+    TEXT_COPY(fetch->pvc, claim_key);
+    model_uid_format(binding->claim_uid, fetch->uid);
 }
 
 static void add_id(struct peer_target *target, const char *name, uint64_t id)
 {
     char text[17];
-    (void)snprintf(text, sizeof(text), "%016" PRIx64, id);
+    TEXT_FORMAT(text, "%016" PRIx64, id);
     peer_target_query(target, name, text);
 }
 
@@ -55,7 +56,7 @@ int fetch_request(struct fetch *fetch, struct peer_target *target, bool waits, s
             return error_prefix(error, "cannot get the data from node %s",
                                 fetch->binding.node_name);
         *error = ERROR_INIT;
-        (void)usleep(ATTEMPT_MS * 1000);
+        usleep(ATTEMPT_MS * 1000);
     }
     http_set_idle_timeout(fetch->exchange, TRANSFER_SILENCE_MS_MAX);
     return 0;
@@ -249,7 +250,7 @@ struct transfer *transfer_start(struct agent *agent, const struct replica_task *
         return transfer;
     }
     on_ended(transfer);
-    (void)error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
+    error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
     return NULL;
 }
 

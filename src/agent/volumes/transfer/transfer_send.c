@@ -8,6 +8,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/peer_request.h"
 #include "fetch.h"
 #include "model/object/owner.h"
@@ -106,7 +107,7 @@ static void check_binding(void *owner, void *context)
         (now.epoch != sending->binding.epoch ||
          memcmp(now.claim_uid, sending->binding.claim_uid, sizeof(now.claim_uid)) != 0 ||
          (to != 0 && now.revision != sending->binding.revision)))
-        (void)error_set(&sending->failure, ERROR_CONFLICT, "the PVC's binding has changed");
+        error_set(&sending->failure, ERROR_CONFLICT, "the PVC's binding has changed");
     else if (sending->capture != NULL)
         (void)capture_check(sending->capture, &sending->failure);
 }
@@ -247,8 +248,8 @@ int transfer_send_delta(void *context, const struct api_volume_delta *wanted,
                                            .sender = agent->identity.id,
                                            .is_live = wanted->source == API_VOLUME_LIVE ||
                                                       wanted->source == API_VOLUME_NOTHING}};
-    (void)snprintf(sending->header.pvc, sizeof(sending->header.pvc), "%s", wanted->pvc);
-    (void)model_uid_format(binding.claim_uid, sending->header.uid);
+    TEXT_COPY(sending->header.pvc, wanted->pvc);
+    model_uid_format(binding.claim_uid, sending->header.uid);
     sending->wanted.pvc = sending->header.pvc;
     ASSERT(uv_sem_init(&sending->captured, 0) == 0);
     if (volume_stream_open(agent, &producer, sending, on_more, user, ret_stream, error) < 0)
@@ -270,7 +271,6 @@ static int run_index(void *context, int out_fd, const atomic_bool *cancelled, st
     char data[16 << 10];
     ssize_t count = 0;
     fd_auto_t fd = replica_open_index(request->data_dir, request->volume, error);
-    (void)cancelled;
     if (fd < 0)
         return -1;
     do
@@ -286,6 +286,6 @@ int transfer_send_index(void *context, const char *volume, void (*on_more)(void 
     struct agent *agent = context;
     struct index_request *request = MEM_NEW(struct index_request);
     request->data_dir = agent->options->data_dir;
-    (void)snprintf(request->volume, sizeof(request->volume), "%s", volume);
+    TEXT_COPY(request->volume, volume);
     return volume_stream_open(agent, &producer, request, on_more, user, ret_stream, error);
 }

@@ -68,7 +68,6 @@ static int pack(void *context, int out_fd, const atomic_bool *cancelled, struct 
     struct volume_receipt receipt = {.revision = packing->binding.revision};
     struct error ignored = ERROR_INIT;
     buf_auto_t path = BUF_INIT;
-    (void)cancelled;
     (void)volume_find(data_dir, name, &path);
     fd_auto_t fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd < 0 ? error_set_errno(error, errno, "volume %s", name)

@@ -31,7 +31,7 @@ static void produce(void *context)
 {
     struct volume_stream *stream = context;
     (void)stream->producer->run(stream->context, stream->out_fd, &stream->closed, &stream->error);
-    (void)close(stream->out_fd);
+    close(stream->out_fd);
 }
 
 static void release(struct volume_stream *stream)
@@ -54,8 +54,7 @@ static void on_produced(void *context)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct volume_stream *stream = poll->data;
-    (void)status, (void)events;
-    (void)uv_poll_stop(poll);
+    uv_poll_stop(poll);
     stream->on_more(stream->user);
 }
 
@@ -78,8 +77,8 @@ static int start(struct agent *agent, struct volume_stream *stream, struct error
     (void)fcntl(fds[0], F_SETFL, O_NONBLOCK);
     if (jobs_start(agent->jobs, produce, on_produced, stream))
         return 0;
-    (void)close(fds[0]);
-    (void)close(fds[1]);
+    close(fds[0]);
+    close(fds[1]);
     return error_set(error, ERROR_UNAVAILABLE,
                      "cannot copy the volume: node %s cannot start a thread", agent->name);
 }
@@ -104,8 +103,8 @@ int volume_stream_open(struct agent *agent, const struct volume_producer *produc
     ASSERT(uv_timer_init(agent->loop, &stream->keepalive) == 0);
     stream->poll.data = stream->keepalive.data = stream;
     if (producer->sends_newlines)
-        (void)uv_timer_start(&stream->keepalive, on_keepalive, VOLUME_STREAM_KEEPALIVE_MS,
-                             VOLUME_STREAM_KEEPALIVE_MS);
+        uv_timer_start(&stream->keepalive, on_keepalive, VOLUME_STREAM_KEEPALIVE_MS,
+                       VOLUME_STREAM_KEEPALIVE_MS);
     *ret_stream = stream;
     return 0;
 }
@@ -123,7 +122,6 @@ int volume_stream_read(void *context, void *handle, struct buf *out, size_t size
 {
     struct volume_stream *stream = handle;
     uint8_t data[64 << 10];
-    (void)context;
     if (stream->abort_error.code != ERROR_NONE) {
         *error = stream->abort_error;
         return -1;
@@ -138,7 +136,7 @@ int volume_stream_read(void *context, void *handle, struct buf *out, size_t size
     *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_WAIT;
     if (size_bytes > 0) {
         buf_append(out, data, (size_t)size_bytes);
-        (void)uv_timer_stop(&stream->keepalive);
+        uv_timer_stop(&stream->keepalive);
     } else if (size_bytes < 0) {
         (void)uv_poll_start(&stream->poll, UV_READABLE, on_readable);
     } else if (stream->produced) { /* Otherwise, `on_produced` follows shortly. */
@@ -154,14 +152,13 @@ static void on_handle_closed(uv_handle_t *handle)
     struct volume_stream *stream = handle->data;
     /* If the job is still writing, this makes it fail with EPIPE. */
     if (--stream->handles_count == 0)
-        (void)close(stream->in_fd);
+        close(stream->in_fd);
     release(stream);
 }
 
 void volume_stream_close(void *context, void *handle)
 {
     struct volume_stream *stream = handle;
-    (void)context;
     atomic_store(&stream->closed, true);
     if (!stream->produced && stream->producer->cancel != NULL)
         stream->producer->cancel(stream->context);

@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "findings.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -61,7 +62,7 @@ static bool survey_volume(void *context, const char *name, struct bytes about)
         volume->dedicated_bytes = dedicated.total_bytes;
         volume->dedicated_free_bytes = dedicated.free_bytes;
     }
-    (void)snprintf(volume->name, sizeof(volume->name), "%s", name);
+    TEXT_COPY(volume->name, name);
     memcpy(volume->claim_key, manifest.pvc, sizeof(volume->claim_key));
     (void)model_quantity_parse_whole(manifest.size, &volume->size_bytes);
     return !atomic_load(jobs_closing(agent->jobs));
@@ -72,7 +73,6 @@ static void survey_trash(void *context, const char *name, uint64_t since_seconds
 {
     const struct agent *agent = context;
     struct dirtree_size *trash = &agent->volumes->monitor->next.trash;
-    (void)about;
     if (atomic_load(jobs_closing(agent->jobs)))
         return;
     const struct dirtree_size size =
@@ -115,10 +115,9 @@ static void warn_about(struct agent *agent, const struct surveyed_volume *volume
 {
     char used[MODEL_AMOUNT_TEXT_BYTES_MAX], size[MODEL_AMOUNT_TEXT_BYTES_MAX], message[160];
     const bool is_over = survey_fill_of(volume) == VOLUME_FILL_OVER_SIZE;
-    (void)snprintf(message, sizeof(message),
-                   "the volume holds %s, and its size is %s; delete files, or raise the request",
-                   model_amount_bytes(volume->used.bytes, used),
-                   model_amount_bytes(volume->size_bytes, size));
+    TEXT_FORMAT(
+        message, "the volume holds %s, and its size is %s; delete files, or raise the request",
+        model_amount_bytes(volume->used.bytes, used), model_amount_bytes(volume->size_bytes, size));
     pvc_warn(agent, volume->claim_key, is_over ? "VolumeOverSize" : "VolumeAlmostFull", message);
 }
 
@@ -137,7 +136,7 @@ static void record_events(struct agent *agent)
             warn_about(agent, volume);
             warned_boot_ms = now_boot_ms;
         }
-        (void)json_object_set_new(monitor->warned, volume->name, json_integer(warned_boot_ms));
+        json_object_set_new(monitor->warned, volume->name, json_integer(warned_boot_ms));
     }
 }
 
@@ -194,7 +193,7 @@ static void on_surveyed(void *context)
     if (agent->closing)
         return;
     report_survey(agent);
-    (void)uv_timer_start(&monitor->timer, on_survey_timer, monitor->is_outdated ? 0 : pause_ms, 0);
+    uv_timer_start(&monitor->timer, on_survey_timer, monitor->is_outdated ? 0 : pause_ms, 0);
 }
 
 static void on_survey_timer(uv_timer_t *timer)
@@ -207,7 +206,7 @@ static void on_survey_timer(uv_timer_t *timer)
     monitor->is_running = !agent->closing && agent->volumes->cleaned &&
                           jobs_start(agent->jobs, run_survey, on_surveyed, agent);
     if (!monitor->is_running && !agent->closing)
-        (void)uv_timer_start(timer, on_survey_timer, SURVEY_PAUSE_MS_MIN, 0);
+        uv_timer_start(timer, on_survey_timer, SURVEY_PAUSE_MS_MIN, 0);
 }
 
 void volume_monitor_on_pressure(struct agent *agent)
@@ -216,14 +215,14 @@ void volume_monitor_on_pressure(struct agent *agent)
     runtime_set_volume_excess(agent->runtime, UINT64_MAX, UINT64_MAX);
     monitor->is_outdated = true;
     if (!monitor->is_running && !agent->closing)
-        (void)uv_timer_start(&monitor->timer, on_survey_timer, 0, 0);
+        uv_timer_start(&monitor->timer, on_survey_timer, 0, 0);
 }
 
 void volume_monitor_init(struct agent *agent)
 {
     struct volume_monitor *monitor = agent->volumes->monitor = MEM_NEW(struct volume_monitor);
     agent_timer_init(agent, &monitor->timer);
-    (void)uv_timer_start(&monitor->timer, on_survey_timer, SURVEY_PAUSE_MS_MIN, 0);
+    uv_timer_start(&monitor->timer, on_survey_timer, SURVEY_PAUSE_MS_MIN, 0);
 }
 
 void volume_monitor_free(struct agent *agent)

@@ -43,7 +43,7 @@ static inline void json_list_sort(json_t *list, int (*compare)(const void *, con
         items[i] = json_incref(json_array_get(list, i));
     qsort(items, count, sizeof(json_t *), compare);
     for (size_t i = 0; i < count; i++)
-        (void)json_array_set_new(list, i, items[i]);
+        json_array_set_new(list, i, items[i]);
     mem_free(items);
 }
 

@@ -18,14 +18,14 @@ static inline const char *json_text(const json_t *json)
 static inline json_t *json_ensure(json_t *object, const char *key, json_t *(*create)(void))
 {
     if (json_object_get(object, key) == NULL)
-        (void)json_object_set_new(object, key, create());
+        json_object_set_new(object, key, create());
     return json_object_get(object, key);
 }
 
 /* Appends to the array `key`, which is added if it is missing. Takes ownership of `item`. */
 static inline void json_append_to(json_t *object, const char *key, json_t *item)
 {
-    (void)json_array_append_new(json_ensure(object, key, json_array), item);
+    json_array_append_new(json_ensure(object, key, json_array), item);
 }
 
 #endif

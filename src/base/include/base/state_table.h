@@ -16,6 +16,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 
 #define STATE_BIT(state) (UINT32_C(1) << (state))
 
@@ -32,8 +33,7 @@ static inline unsigned state_check(const struct state_row *table, size_t count, 
     ASSERT(count <= 32 && from < count && to < count);
     if (from == to || (table[from].next & STATE_BIT(to)) != 0)
         return to;
-    (void)snprintf(what, sizeof(what), "illegal transition from %s to %s", table[from].name,
-                   table[to].name);
+    TEXT_FORMAT(what, "illegal transition from %s to %s", table[from].name, table[to].name);
     panic(file, line, what);
 }
 

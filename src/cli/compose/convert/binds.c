@@ -381,5 +381,5 @@ void binds_mount_nested(struct service *service)
 
 void binds_forget_notes(struct compose_source *source)
 {
-    (void)json_object_del(source->notes, COPY_NOTE);
+    json_object_del(source->notes, COPY_NOTE);
 }

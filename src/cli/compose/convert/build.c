@@ -51,6 +51,6 @@ void service_build(struct service *service, json_t *value, const struct model_pa
         build.dockerfile = json_text(
             source_keep(source, path_absolute(source, build.context,
                                               dockerfile[0] != '\0' ? dockerfile : "Dockerfile")));
-    (void)json_array_extend(build.tags, json_object_get(value, "tags"));
+    json_array_extend(build.tags, json_object_get(value, "tags"));
     service->result->build = mem_dup(&build, sizeof(build));
 }

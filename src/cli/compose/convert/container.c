@@ -37,7 +37,6 @@ COPIES(container_working_directory, service->container, "workingDir")
 void container_pull_policy(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *policy = json_text(value);
-    (void)path;
     put(service->container, "imagePullPolicy",
         json_string(strcmp(policy, "never") == 0 ? "Never"
                     : strcmp(policy, "missing") == 0 || strcmp(policy, "build") == 0
@@ -67,7 +66,6 @@ json_t *container_numeric_id(const char *text)
 void container_user(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char *const fields[] = {"runAsUser", "runAsGroup"};
-    (void)path;
     json_auto_t *parts = split_text(json_text(value), ":");
     for (size_t i = 0; i < 2; i++) {
         json_t *id = container_numeric_id(text_at(parts, i));
@@ -162,7 +160,6 @@ void container_security_options(struct service *service, json_t *value,
 
 void container_stop_signal(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     put(map_at(service->container, "lifecycle"), "stopSignal",
         constant_name(json_text(value), "SIG", "SIG"));
 }

@@ -32,8 +32,8 @@ void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
         length--;
     ret_name[length] = '\0';
     if (*c != '\0') /* Long names stay distinct. */
-        (void)snprintf(ret_name + NAME_BYTES_MAX - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES,
-                       "-%08" PRIx32, (uint32_t)hash64(full.data, full.size_bytes, 0));
+        snprintf(ret_name + NAME_BYTES_MAX - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES, "-%08" PRIx32,
+                 (uint32_t)hash64(full.data, full.size_bytes, 0));
 }
 
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
@@ -165,7 +165,7 @@ json_t *convert_emit(struct conversion *conversion, const struct manifest *manif
         put(metadata, "annotations", json_incref(manifest->annotations));
     json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", kind->api_version, "kind",
                                kind->name, "metadata", metadata);
-    (void)json_object_update_new(object, manifest->body);
+    json_object_update_new(object, manifest->body);
     validate(conversion->source, object, path);
     push(kind->is_data ? conversion->data : conversion->workloads, object);
     return object;
@@ -239,7 +239,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
             service_convert(&conversion, name, &project->services[project->services_count++]);
     }
     groups_annotate(&conversion);
-    (void)json_array_extend(conversion.data, conversion.workloads);
+    json_array_extend(conversion.data, conversion.workloads);
     project->objects = conversion.data;
     (void)source_keep(source, conversion.order); /* It has the names of the services. */
     json_decref(conversion.workloads);

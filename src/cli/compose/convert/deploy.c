@@ -53,13 +53,11 @@ void deploy_cpu_request(struct service *service, json_t *value, const struct mod
 
 void deploy_memory_limit(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     set_limit(service, "memory", convert_quantity(value));
 }
 
 void deploy_memory_request(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     put(resources_of(service, "requests"), "memory", convert_quantity(value));
 }
 

@@ -46,14 +46,14 @@ static const char *root_of(json_t *forest, const char *vertex)
     json_t *parent = put_default(forest, vertex, json_string(vertex));
     for (json_t *next; (next = json_object_get(forest, json_text(parent))) != parent;)
         parent = next;
-    (void)json_object_set(forest, vertex, parent);
+    json_object_set(forest, vertex, parent);
     return json_text(parent);
 }
 
 static void join_vertices(json_t *forest, const char *a, const char *b)
 {
     json_t *root = json_object_get(forest, root_of(forest, a));
-    (void)json_object_set(forest, root_of(forest, b), root);
+    json_object_set(forest, root_of(forest, b), root);
 }
 
 /* A global service, and replicas that ask to be spread, are written for several hosts. */
@@ -174,9 +174,9 @@ static json_t *list_claims(const struct conversion *conversion, const json_t *cl
                  ? own
                  : external,
              json_incref(claim));
-    (void)json_array_extend(own, external);
+    json_array_extend(own, external);
     while (json_array_size(own) > MODEL_VOLUME_GROUP_NAMES_MAX)
-        (void)json_array_remove(own, json_array_size(own) - 1);
+        json_array_remove(own, json_array_size(own) - 1);
     json_list_join(own, NULL, ",", &text);
     return json_string(buf_text(&text));
 }

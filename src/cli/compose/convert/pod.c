@@ -16,7 +16,6 @@ void pod_hostname(struct service *service, json_t *value, const struct model_pat
 
 void pod_grace_period(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     put(service->pod, "terminationGracePeriodSeconds", json_integer(convert_seconds(value, 0)));
 }
 
@@ -41,7 +40,6 @@ void pod_namespace(struct service *service, json_t *value, const struct model_pa
 /* In a shared PID namespace, the pod's PID 1 reaps orphaned processes. */
 void pod_init(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     if (json_is_true(value) && !text_is(service->model, "pid", "host"))
         put(service->pod, "shareProcessNamespace", json_true());
 }
@@ -63,14 +61,12 @@ void pod_extra_hosts(struct service *service, json_t *value, const struct model_
 
 void pod_dns_search(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     put(map_at(service->pod, "dnsConfig"), "searches", json_incref(value));
 }
 
 /* Converts options such as "use-vc" and "ndots:2". */
 void pod_dns_options(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_auto_t *parts = split_text(text_at(value, i), ":");
         push(
@@ -81,7 +77,6 @@ void pod_dns_options(struct service *service, json_t *value, const struct model_
 
 void pod_sysctls(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     JSON_OBJECT_FOREACH (name, text, value)
         push(list_at(map_at(service->pod, "securityContext"), "sysctls"),
              json_pack("{s:s, s:O}", "name", name, "value", text));

@@ -242,7 +242,7 @@ static void add_checksum(struct service *service)
     buf_auto_t input = BUF_INIT;
     buf_printf(&input, "%s/%s", service->conversion->project->name, service->name);
     ASSERT(sodium_init() >= 0);
-    (void)crypto_generichash(salt, sizeof(salt), input.data, input.size_bytes, NULL, 0);
+    crypto_generichash(salt, sizeof(salt), input.data, input.size_bytes, NULL, 0);
     size_t size_bytes = json_dumpb(service->inputs, NULL, 0, JSON_SORT_KEYS);
     char *contents = mem_alloc(size_bytes, 1);
     (void)json_dumpb(service->inputs, contents, size_bytes, JSON_SORT_KEYS);

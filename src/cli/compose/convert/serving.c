@@ -15,8 +15,8 @@
 void serving_mount_source(struct service *service, const json_t *settings, struct mount mount)
 {
     json_t *attributes = json_deep_copy(settings);
-    (void)json_object_del(attributes, "secret");
-    (void)json_object_del(attributes, "target");
+    json_object_del(attributes, "secret");
+    json_object_del(attributes, "target");
     json_t *csi = json_pack("{s:s, s:o*}", "driver", SOURCE_DRIVER, "volumeAttributes", attributes);
     if (has_key(settings, "secret"))
         put(csi, "nodePublishSecretRef",
@@ -30,7 +30,6 @@ void serving_mount_source(struct service *service, const json_t *settings, struc
 
 void serving_sources(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     for (size_t i = 0; i < json_array_size(value); i++) {
         const json_t *item = json_array_get(value, i);
         serving_mount_source(service, item, (struct mount){.target = field_text(item, "target")});
@@ -88,7 +87,6 @@ void serving_annotate_route(struct service *service, const json_t *route,
 
 void serving_require_route(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)value;
     if (json_array_size(field_at(service->model, "x-shoal.ingress")) == 0)
         source_error(service->source, path, "requires `ingress`, whose requests it counts");
 }
@@ -97,7 +95,6 @@ void serving_require_route(struct service *service, json_t *value, const struct 
 
 void serving_priority(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     put(service->pod, "priorityClassName", json_incref(value));
 }
 
@@ -125,7 +122,7 @@ void serving_autoscale(struct service *service, const struct model_path *path)
                      "`max` must be 1, because the service writes to a volume");
     /* Every apply would reset the count. Zero turns the service off. */
     if (replicas_of(service->model) != 0)
-        (void)json_object_del(service->workload, "replicas");
+        json_object_del(service->workload, "replicas");
     json_t *body =
         json_pack("{s:{s:{s:s, s:s, s:s}, s:I, s:I, s:[o], s:{s:{s:I}}}}", "spec", "scaleTargetRef",
                   "apiVersion", "apps/v1", "kind", "Deployment", "name", service->name,

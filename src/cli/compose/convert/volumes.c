@@ -147,7 +147,6 @@ void volumes_tmpfs(struct service *service, json_t *value, const struct model_pa
 
 void volumes_shared_memory(struct service *service, json_t *value, const struct model_path *path)
 {
-    (void)path;
     mount_memory(service, value, &(struct mount){.target = "/dev/shm"});
 }
 

@@ -122,7 +122,7 @@ static void read_variables(const struct scope *scope, struct compose_strings fil
                     variables);
     if (files.count == 0 && is_regular_file(json_text(usual)))
         dotenv_read(scope, json_text(usual), false, MODEL_PATH_ROOT, variables);
-    (void)json_object_update_missing(scope->variables, variables);
+    json_object_update_missing(scope->variables, variables);
 }
 
 static json_t *find_profiles(const struct scope *scope, struct compose_strings given)

@@ -79,7 +79,7 @@ static void apply_resets(json_t *resets, json_t *target)
 {
     JSON_OBJECT_FOREACH (name, inner, resets) {
         if (json_is_true(inner))
-            (void)json_object_del(target, name);
+            json_object_del(target, name);
         else
             apply_resets(inner, json_object_get(target, name));
     }
@@ -167,7 +167,7 @@ static json_t *extended_service(const struct layer *layer, const char *name,
     if (base != NULL) {
         apply_resets(service_in(layer->resets, name), base);
         merge_maps(service_fields(), base, service);
-        (void)json_object_del(base, "extends");
+        json_object_del(base, "extends");
     }
     json_decref(service);
     return base;
@@ -202,7 +202,7 @@ static json_t *included_variables(const struct scope *outer, const char *directo
         json_decref(name);
     }
     if (source_charge_json(outer->source, outer->variables))
-        (void)json_object_update(variables, outer->variables);
+        json_object_update(variables, outer->variables);
     return variables;
 }
 
@@ -233,7 +233,7 @@ static void apply_includes(struct layer *layer, const struct ancestor *link)
     const struct model_path *path = MODEL_PATH_KEY(MODEL_PATH_ROOT, "include");
     struct compose_source *source = layer->scope->source;
     json_auto_t *entries = json_incref(json_object_get(layer->model, "include"));
-    (void)json_object_del(layer->model, "include");
+    json_object_del(layer->model, "include");
     for (size_t i = 0; i < json_array_size(entries) && source->errors_count == 0; i++) {
         enter(source, layer);
         json_auto_t *included = load_included(layer->scope, json_array_get(entries, i), link,
@@ -266,7 +266,7 @@ static void add_document(const struct scope *scope, const struct ancestor *link,
         apply_extends(&layer);
     enter(source, &layer);
     if (source->errors_count == 0) {
-        (void)json_object_del(layer.model, "version");
+        json_object_del(layer.model, "version");
         apply_resets(layer.resets, model);
         merge_maps(spec_project, model, layer.model);
         merge_deduplicate(model);

@@ -63,7 +63,6 @@ static bool deduplicate_field(void *context, const struct spec_field *field, jso
                               const struct model_path *path)
 {
     json_t *list = json_object_get(object, field->name);
-    (void)context, (void)path;
     if (field->identify == NULL || !json_is_array(list))
         return true;
     json_auto_t *items = json_object(); /* A key keeps its position when its value is replaced. */
@@ -72,7 +71,7 @@ static bool deduplicate_field(void *context, const struct spec_field *field, jso
         field->identify(entry, &identity);
         put(items, buf_text(&identity), json_incref(entry));
     }
-    (void)json_array_clear(list);
+    json_array_clear(list);
     JSON_OBJECT_FOREACH (key, item, items)
         push(list, json_incref(item));
     return true;
@@ -102,11 +101,11 @@ static void merge_value(const struct spec_field *field, json_t *object, const ch
     json_t *base = json_object_get(object, key);
     bool is_merged = base != NULL && !is_replaced(field, base, value);
     if (is_merged && json_is_array(base) && json_is_array(value))
-        (void)json_array_extend(base, value);
+        json_array_extend(base, value);
     else if (!is_merged || !json_is_object(base) || !json_is_object(value))
         put(object, key, json_incref(is_merged && json_is_null(value) ? base : value));
     else if (field != NULL && field->type == SPEC_PAIRS)
-        (void)json_object_update(base, value);
+        json_object_update(base, value);
     else
         merge_maps(field != NULL ? field->fields : NULL, base, value);
 }

@@ -89,7 +89,7 @@ static void normalize_build(const struct scope *scope, json_t *build)
     json_object_foreach_safe(arguments, next, name, value)
     {
         if (json_is_null(value))
-            (void)json_object_del(arguments, name);
+            json_object_del(arguments, name);
     }
     json_list_sort(json_object_get(build, "extra_hosts"), compare_texts);
 }
@@ -116,7 +116,7 @@ static void normalize_lists(json_t *service)
         put_default(item, "image", json_incref(json_object_get(service, "image")));
     for (size_t i = json_array_size(servers); i > 0; i--)
         if (text_at(servers, i - 1)[0] == '\0')
-            (void)json_array_remove(servers, i - 1);
+            json_array_remove(servers, i - 1);
     normalize_device_requests(json_object_get(service, "gpus"));
     normalize_device_requests(field_at(service, "deploy.resources.reservations.devices"));
     json_list_sort(json_object_get(service, "extra_hosts"), compare_texts);
@@ -133,7 +133,7 @@ static void read_env_files(const struct scope *outer, json_t *service,
     /* The files can also refer to the service's `environment`. */
     struct scope scope = {.source = outer->source, .variables = json_copy(outer->variables)};
     json_t *environment = map_at(service, "environment"), *variables = json_object();
-    (void)json_object_update_missing(scope.variables, environment);
+    json_object_update_missing(scope.variables, environment);
     json_array_foreach(files, index, item)
     {
         const char *file = field_text(item, "path");
@@ -144,8 +144,8 @@ static void read_env_files(const struct scope *outer, json_t *service,
     }
     json_object_foreach(variables, name, item)
         source_mark_private_pair(scope.source, name, json_text(item));
-    (void)json_object_update_missing(environment, variables);
-    (void)json_object_del(service, "env_file");
+    json_object_update_missing(environment, variables);
+    json_object_del(service, "env_file");
     json_decref(variables);
     json_decref(scope.variables);
 }
@@ -157,7 +157,7 @@ static void read_label_files(struct compose_source *source, json_t *service,
     json_t *files = json_object_get(service, "label_file"), *labels = json_object();
     for (size_t i = 0; i < json_array_size(files); i++)
         dotenv_read(&scope, text_at(files, i), false, MODEL_PATH_INDEX(path, i), labels);
-    (void)json_object_update_missing(map_at(service, "labels"), labels);
+    json_object_update_missing(map_at(service, "labels"), labels);
     json_decref(labels);
 }
 
@@ -238,7 +238,7 @@ static void remove_unused(json_t *model, const char *section)
     }
     put(model, section, used);
     if (json_object_size(used) == 0)
-        (void)json_object_del(model, section);
+        json_object_del(model, section);
 }
 
 /* ---- Empty values */
@@ -261,12 +261,11 @@ static bool omit_zero(void *context, const struct spec_field *field, json_t *obj
                       const struct model_path *path)
 {
     const json_t *value = json_object_get(object, field->name);
-    (void)context, (void)path;
     if (field->flags & SPEC_ALWAYS)
         put_default(object, field->name, field->type == SPEC_MAP ? json_object() : json_null());
     else if (field->flags & SPEC_OPT_OUT ? json_is_true(value)
                                          : !(field->flags & SPEC_ZERO) && is_zero(field, value))
-        (void)json_object_del(object, field->name);
+        json_object_del(object, field->name);
     return true;
 }
 
@@ -287,7 +286,7 @@ void normalize_project(const struct scope *scope, const json_t *profiles, json_t
         source_detail(source, MODEL_PATH_KEY(SERVICE_PATH(name), "profiles"),
                       "skipped; use --profile to include the service");
         put(disabled, name, json_incref(service));
-        (void)json_object_del(services, name);
+        json_object_del(services, name);
     }
     for (const char *const *section = resource_sections; *section != NULL; section++)
         normalize_resources(source, model, *section);

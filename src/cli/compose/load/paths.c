@@ -13,7 +13,7 @@ json_t *path_simplify(const char *path)
         size_t count = json_array_size(kept);
         bool is_up = strcmp(part, "..") == 0;
         if (is_up && count > 0 && strcmp(text_at(kept, count - 1), "..") != 0)
-            (void)json_array_remove(kept, count - 1);
+            json_array_remove(kept, count - 1);
         else if (part[0] != '\0' && strcmp(part, ".") != 0 && !(is_up && path[0] == '/'))
             push(kept, json_string(part));
     }
@@ -88,8 +88,8 @@ void paths_resolve_service(const struct scope *scope, json_t *service)
         resolve_key(scope, item, "path");
     json_array_foreach(label_files, index, item)
     {
-        (void)json_array_set_new(label_files, index,
-                                 path_absolute(scope->source, scope->directory, json_text(item)));
+        json_array_set_new(label_files, index,
+                           path_absolute(scope->source, scope->directory, json_text(item)));
     }
     json_array_foreach(json_object_get(service, "volumes"), index, item)
     {

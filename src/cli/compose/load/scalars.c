@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/text.h"
 #include "load/load.h"
 
 #define SECOND_NS INT64_C(1000000000)
@@ -22,7 +23,7 @@ static json_t *format_real(double number)
     char text[32];
     int digits = 1;
     for (;; digits++) {
-        (void)snprintf(text, sizeof(text), "%.*e", digits - 1, number);
+        TEXT_FORMAT(text, "%.*e", digits - 1, number);
         if (digits == DBL_DECIMAL_DIG || strtod(text, NULL) == number)
             break;
     }

@@ -12,7 +12,6 @@
 json_t *expand_dependency(struct compose_source *source, const char *text,
                           const struct model_path *path)
 {
-    (void)source, (void)text, (void)path;
     return json_pack("{s:s, s:b}", "condition", "service_started", "required", true);
 }
 

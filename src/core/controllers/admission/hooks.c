@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "control_internal.h"
 #include "model/admission/request.h"
 #include "model/encoding/json_slice.h"
@@ -84,7 +85,7 @@ static void load_binding(struct hooks *hooks, const struct store *store,
     bool acts = false;
     KUBE_FOREACH (action, binding->validation_actions)
         acts = acts || action != KUBE_VALIDATION_ACTION_WARN;
-    (void)snprintf(key, sizeof(key), POLICIES "%.253s", binding->policy_name);
+    TEXT_FORMAT(key, POLICIES "%.253s", binding->policy_name);
     const struct store_object *policy = acts ? store_object(store, key) : NULL;
     const struct kube_match_resources *wide =
         KUBE_OF(validating_admission_policy, policy)->spec->match_constraints;
@@ -183,7 +184,7 @@ static json_t *namespace_metadata(const struct store *store, const char *name)
     if (stored == NULL && (!namespace_is_builtin(name) || store_raw_object(store, text) != NULL))
         return NULL;
     json_t *labels = model_pairs_json(&KUBE_METADATA(stored)->labels);
-    (void)json_object_set_new(labels, "kubernetes.io/metadata.name", json_string(name));
+    json_object_set_new(labels, "kubernetes.io/metadata.name", json_string(name));
     return json_pack("{s:o}", "labels", labels);
 }
 

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "state/members.h"
 #include "state/tracked_volumes.h"
 #include "state/workloads.h"
@@ -67,7 +68,7 @@ struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
     if (reviews->count >= REVIEWS_MAX || !may_send(reviews, key))
         return NULL;
     struct review *review = MEM_NEW(struct review);
-    (void)snprintf(review->key, sizeof(review->key), "%s", key);
+    TEXT_COPY(review->key, key);
     memcpy(review->owner_uid, owner_uid, sizeof(review->owner_uid));
     MEM_GROW(reviews->items, reviews->count, reviews->capacity);
     return reviews->items[reviews->count++] = review;

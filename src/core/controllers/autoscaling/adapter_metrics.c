@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "metrics.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_slice.h"
@@ -28,7 +29,7 @@ static bool read_amount(const json_t *value, uint64_t *ret_milli)
 {
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX] = "";
     if (json_is_integer(value))
-        (void)snprintf(text, sizeof(text), "%" JSON_INTEGER_FORMAT, json_integer_value(value));
+        TEXT_FORMAT(text, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     enum model_quantity_result result =
         model_quantity_parse_milli(json_is_string(value) ? json_text(value) : text, ret_milli);
     if (result != MODEL_QUANTITY_OK)
@@ -88,13 +89,13 @@ void metric_sample_read(const struct store *store, const struct scale_target *ta
     json_auto_t *by_pod = json_object();
     uint64_t milli = 0;
     *ret_sample = (struct metric_sample){.values_count = 0};
-    (void)snprintf(ret_sample->problem, sizeof(ret_sample->problem), "%s", report->problem);
+    TEXT_COPY(ret_sample->problem, report->problem);
     for (char *at = ret_sample->problem; *at != '\0'; at++) /* It may end inside a character. */
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
     JSON_ARRAY_FOREACH (item, values) {
         json_t *value = json_array_get(item, 1);
         if (of_pods) {
-            (void)json_object_set(by_pod, json_text(json_array_get(item, 0)), value);
+            json_object_set(by_pod, json_text(json_array_get(item, 0)), value);
         } else if (read_amount(value, &milli)) {
             ret_sample->values_count++;
             ret_sample->total_milli = add_saturating(ret_sample->total_milli, milli);
@@ -145,8 +146,8 @@ static void set_amounts(struct scaling_load *load, uint64_t used, uint64_t facto
 static json_t *shown_metric(const struct kube_metric_spec *metric, json_t *current)
 {
     json_t *shown = slice_parse(metric->json), *source = model_metric_source(shown);
-    (void)json_object_del(source, "target");
-    (void)json_object_set_new(source, "current", current);
+    json_object_del(source, "target");
+    json_object_set_new(source, "current", current);
     return shown;
 }
 

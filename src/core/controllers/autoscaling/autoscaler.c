@@ -137,7 +137,7 @@ void control_report_usage(struct control *control, const struct control_view *vi
     } else {
         autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     }
-    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
+    model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
     STORE_OBJECTS_FOREACH (autoscaler, view->store, prefix)
         report_autoscaler(&reporter, autoscaler);
     scale_cache_fini(&cache);
@@ -258,7 +258,7 @@ static uint32_t propose(const struct object_view *view, const struct scale_targe
                               : is_unready        ? MODEL_CAUSE_NO_READY_POD
                                                   : MODEL_CAUSE_NO_VALUE;
         }
-        (void)json_array_append_new(decision->metrics, value.shown);
+        json_array_append_new(decision->metrics, value.shown);
     }
     decision->is_unused = most == 0;
     if (most >= current)

@@ -6,6 +6,7 @@
 #include "autoscaler.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
@@ -43,7 +44,7 @@ static json_t *decision_owners(const struct object_writer *writer, const struct 
     json_t *second = decision->replicas > 0 && decision->from_replicas == 0
                          ? model_owner_reference(target, target_uid)
                          : NULL;
-    (void)json_object_del(second, "controller");
+    json_object_del(second, "controller");
     return json_pack("[o, o*]", model_owner_reference(&writer->key, writer->uid), second);
 }
 
@@ -66,7 +67,7 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
     const bool is_custom = decision->from_replicas > 0;
     const int64_t known = model_scale_basis(target), earlier = before->basis;
     const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
+    TEXT_FORMAT(node, "%016" PRIx64, decision->node);
     return json_pack(
         "{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*, s:o*}", "replicas", (json_int_t)decision->replicas,
         is_custom ? "fromReplicas" : "basis",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/sizes.h"
@@ -81,12 +82,11 @@ static json_t *shown_resource(const char *name, const char *container,
     char text[32];
     if (load->measured_count > 0) {
         uint64_t average = load->used / load->measured_count;
-        (void)snprintf(text, sizeof(text), "%" PRIu64 "%s", average,
-                       counting->is_memory ? "Ki" : "m");
-        (void)json_object_set_new(current, "averageValue", json_string(text));
+        TEXT_FORMAT(text, "%" PRIu64 "%s", average, counting->is_memory ? "Ki" : "m");
+        json_object_set_new(current, "averageValue", json_string(text));
         if (requested > 0)
-            (void)json_object_set_new(current, "averageUtilization",
-                                      json_integer((json_int_t)(average * 100 / requested)));
+            json_object_set_new(current, "averageUtilization",
+                                json_integer((json_int_t)(average * 100 / requested)));
     }
     return json_pack("{s:s, s:{s:s, s:s*, s:o}}", "type",
                      container != NULL ? "ContainerResource" : "Resource",
@@ -160,9 +160,9 @@ static json_t *shown_requests(const struct kube_object_metric_source *object, bo
 {
     json_t *current = json_object();
     char text[32];
-    (void)snprintf(text, sizeof(text), "%" PRIu64 "m", milli);
+    TEXT_FORMAT(text, "%" PRIu64 "m", milli);
     if (heard)
-        (void)json_object_set_new(current, average ? "averageValue" : "value", json_string(text));
+        json_object_set_new(current, average ? "averageValue" : "value", json_string(text));
     return json_pack("{s:s, s:{s:o, s:o, s:o}}", "type", "Object", "object", "metric",
                      slice_parse(object->metric->json), "describedObject",
                      slice_parse(object->described_object->json), "current", current);

@@ -5,6 +5,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -91,7 +92,7 @@ static void find_candidates(struct scale_cache *cache, const struct store *store
     if (strcmp(cache->namespace_name, namespace_name) == 0)
         return;
     clear_candidates(cache);
-    (void)snprintf(cache->namespace_name, sizeof(cache->namespace_name), "%s", namespace_name);
+    TEXT_COPY(cache->namespace_name, namespace_name);
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_kind_is_workload(info))

@@ -20,11 +20,11 @@ struct search {
 static bool add_metric(json_t *visited, const char *key, uint64_t hash)
 {
     if (json_object_get(visited, key) == NULL)
-        (void)json_object_set_new(visited, key, json_object());
+        json_object_set_new(visited, key, json_object());
     json_t *hashes = json_object_get(visited, key);
     const size_t count = json_object_size(hashes);
     if (count < METRICS_PER_WORKLOAD_MAX)
-        (void)json_object_setn_new_nocheck(hashes, (const char *)&hash, sizeof(hash), json_true());
+        json_object_setn_new_nocheck(hashes, (const char *)&hash, sizeof(hash), json_true());
     return json_object_size(hashes) > count;
 }
 
@@ -53,7 +53,7 @@ void control_each_scrape(const struct control *control, const struct store *stor
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct scale_cache cache = {.node = control->config.node};
     struct search search = {control, visit, context, json_object()};
-    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix);
+    model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix);
     STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
         struct scale_target target = {.object = NULL};
         KUBE_FOREACH (metric, autoscaler_spec(autoscaler)->metrics) {

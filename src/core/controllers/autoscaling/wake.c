@@ -6,6 +6,7 @@
 #include "autoscaler.h"
 #include "base/ascii.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
@@ -117,8 +118,7 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
             : NULL;
     if (owner != NULL)
         return wakes_workload(store, owner, workload) ? owner : NULL;
-    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name,
-                           prefix);
+    model_key_prefix(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name, prefix);
     STORE_OBJECTS_FOREACH (autoscaler, store, prefix)
         if (wakes_workload(store, autoscaler, workload))
             return autoscaler;
@@ -187,7 +187,7 @@ bool autoscaler_release(const struct object_view *view, const struct object_writ
         if (object != NULL && model_decision_target(object->key, target_key) &&
             (target == NULL || strcmp(target_key, target->key) != 0) &&
             KUBE_OF(scale_decision, object)->spec->replicas == 0)
-            (void)snprintf(found, sizeof(found), "%s", object->key);
+            TEXT_COPY(found, object->key);
     }
     if (found[0] != '\0')
         object_delete(writer, found);
@@ -212,7 +212,7 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                             void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
+    model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
     STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
         const struct store_object *target = on_demand_target(store, autoscaler);
         if (target == NULL)
@@ -223,7 +223,7 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                 visit(context, counted->key, target->key);
         }
     }
-    (void)model_key_prefix(&model_kind_deployment, namespace_name, prefix);
+    model_key_prefix(&model_kind_deployment, namespace_name, prefix);
     STORE_OBJECTS_FOREACH (deployment, store, prefix)
         if (recreates_with_devices(KUBE_OF(workload_outline, deployment)->spec))
             visit(context, deployment->key, deployment->key);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "batch/run_outcomes.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -111,7 +112,7 @@ static void find_runs(struct scheduled *scheduled, const struct object_writer *w
 {
     forget_runs(scheduled);
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_format(&scheduled->key, key);
+    model_key_format(&scheduled->key, key);
     OWNED_FOREACH (owned, &writer->ctx->control->tasks, key)
         note_run(scheduled, owned->child);
     if (scheduled->runs_count == 0)
@@ -162,13 +163,13 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
     for (size_t i = 0; i < scheduled->runs_count; i++)
         if (scheduled->runs[i].end.state == SCHEDULE_ACTIVE &&
             model_key_parse(scheduled->runs[i].key, &key))
-            (void)json_array_append_new(
-                active,
-                json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", created->api_version, "kind",
-                          created->name, "name", key.name, "namespace", key.namespace_name, "uid",
-                          model_uid_format(scheduled->runs[i].uid, uid)));
+            json_array_append_new(active,
+                                  json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion",
+                                            created->api_version, "kind", created->name, "name",
+                                            key.name, "namespace", key.namespace_name, "uid",
+                                            model_uid_format(scheduled->runs[i].uid, uid)));
     if (json_array_size(active) > 0)
-        (void)json_object_set(status, "active", active);
+        json_object_set(status, "active", active);
     json_decref(active);
     field_set_time(status, "lastScheduleTime", scheduled->last_minute * MINUTE_MS);
     field_set_time(status, "lastSuccessfulTime", scheduled->succeeded_wall_ms);
@@ -186,7 +187,7 @@ static void create_run(const struct scheduled *scheduled, const struct object_wr
 {
     char name[MODEL_NAME_CHARS_MAX + 1], time[TIMESTAMP_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
-    (void)snprintf(name, sizeof(name), "%.200s-%" PRIu64, scheduled->key.name, minute);
+    TEXT_FORMAT(name, "%.200s-%" PRIu64, scheduled->key.name, minute);
     json_t *run =
         scheduled->kind->build(object, name, timestamp_format(minute * MINUTE_MS, time), &error);
     if (run != NULL)

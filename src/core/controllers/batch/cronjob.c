@@ -13,10 +13,9 @@ static json_t *build_job(const struct store_object *object, const char *name, co
     const struct kube_cron_job *cronjob = KUBE_OF(cron_job, object);
     const struct kube_job_template_spec *template = cronjob->spec->job_template;
     json_t *annotations = model_pairs_json(&template->metadata->annotations);
-    (void)error;
-    (void)json_object_set_new(annotations, ANNOTATION_TIME, json_string(time));
+    json_object_set_new(annotations, ANNOTATION_TIME, json_string(time));
     if (cronjob->spec->concurrency_policy == KUBE_CONCURRENCY_FORBID)
-        (void)json_object_set_new(annotations, SCHEDULE_ANNOTATION_LEASED, json_string("true"));
+        json_object_set_new(annotations, SCHEDULE_ANNOTATION_LEASED, json_string("true"));
     const struct model_pairs *labels = &template->metadata->labels;
     return json_pack("{s:s, s:s, s:{s:s, s:s, s:o, s:o*}, s:o}", "apiVersion", "batch/v1", "kind",
                      "Job", "metadata", "name", name, "namespace",

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "batch/run_outcomes.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
@@ -21,12 +22,11 @@ static json_t *failures_of(const struct workload_view *workload)
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_outcome *outcome = &workload->slots[i].outcome;
         char key[16];
-        (void)snprintf(key, sizeof(key), "%u", i);
+        TEXT_FORMAT(key, "%u", i);
         if (outcome->failures > 0)
-            (void)json_object_set_new(list, key,
-                                      json_pack("[I, I, b]", (json_int_t)outcome->failures,
-                                                (json_int_t)outcome->failed_wall_ms,
-                                                outcome->given_up));
+            json_object_set_new(list, key,
+                                json_pack("[I, I, b]", (json_int_t)outcome->failures,
+                                          (json_int_t)outcome->failed_wall_ms, outcome->given_up));
     }
     return list;
 }

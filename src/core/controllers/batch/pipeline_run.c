@@ -7,6 +7,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "batch/step_reuse.h"
 #include "kinds/controller.h"
 #include "model/encoding/json_field.h"
@@ -57,7 +58,7 @@ static bool has_ended(const struct step *step)
 static void patch_step(struct step *step, json_t *fields)
 {
     json_auto_t *state = step->state->is_set ? slice_parse(step->state->json) : json_object();
-    (void)json_object_update_new(state, fields);
+    json_object_update_new(state, fields);
     kube_free(step->state);
     step->state = kube_decode_tree(&kube_pipeline_step_status_layout, state);
 }
@@ -78,7 +79,7 @@ static bool find_job(const struct run *run, struct step *step, struct model_key 
                      const struct store_object **ret_object)
 {
     char name[MODEL_NAME_CHARS_MAX + 1], text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "%s-%s", run->key.name, step->spec->name);
+    TEXT_FORMAT(name, "%s-%s", run->key.name, step->spec->name);
     if (!model_key_set(ret_key, MODEL_KIND_JOB, run->key.namespace_name, name))
         return false;
     *ret_object = store_object(run->store, model_key_format(ret_key, text));
@@ -246,9 +247,8 @@ static bool publish_end(const struct run *run, const struct step *step)
 {
     if (!has_ended(step))
         return false;
-    (void)json_object_set_new(run->phases, step->spec->name, json_integer(step->state->phase));
-    (void)json_object_set_new(run->outputs, step->spec->name,
-                              model_pairs_json(&step->state->outputs));
+    json_object_set_new(run->phases, step->spec->name, json_integer(step->state->phase));
+    json_object_set_new(run->outputs, step->spec->name, model_pairs_json(&step->state->outputs));
     return true;
 }
 
@@ -285,7 +285,7 @@ static json_t *status_of(const struct run *run)
     bool ended = true;
     for (size_t i = 0; i < run->steps_count; i++) {
         const struct kube_pipeline_step_status *state = run->steps[i].state;
-        (void)json_array_append_new(steps, slice_parse(state->json));
+        json_array_append_new(steps, slice_parse(state->json));
         ended = ended && has_ended(&run->steps[i]);
         if (failure == NULL && state->phase == KUBE_STEP_PHASE_FAILED)
             failure = json_sprintf("step %s failed: %s", state->name, state->message);

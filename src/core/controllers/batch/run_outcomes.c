@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "kinds/job.h"
 #include "model/object/failure_record.h"
 #include "model/object/owner.h"
@@ -43,8 +44,7 @@ void run_outcomes_read(const struct object_view *view, struct run_outcomes *ret_
         .due_wall_ms = past_time(record->due_wall_ms, now_wall_ms),
         .duration_ms = record->duration_ms};
     memcpy(ret_outcomes->key, key, sizeof(key));
-    (void)snprintf(ret_outcomes->failed_run, sizeof(ret_outcomes->failed_run), "%s",
-                   record->failed_run);
+    TEXT_COPY(ret_outcomes->failed_run, record->failed_run);
 }
 
 void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object *run,
@@ -57,8 +57,7 @@ void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object 
     if (has_succeeded)
         outcomes->duration_ms = ended_wall_ms - min_u64(run->created_wall_ms, ended_wall_ms);
     else
-        (void)snprintf(outcomes->failed_run, sizeof(outcomes->failed_run), "%s",
-                       strrchr(run->key, '/') + 1);
+        TEXT_COPY(outcomes->failed_run, strrchr(run->key, '/') + 1);
 }
 
 /* Returns the first scheduled time that no success has followed, or 0. The times before an edit do

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
@@ -33,7 +34,7 @@ void reuse_own_files(const struct store *store, const struct object_writer *writ
         char key[MODEL_KEY_TEXT_BYTES_MAX];
         if (files == NULL || model_is_owned_by(files->body, run_uid))
             continue;
-        (void)snprintf(key, sizeof(key), "%s", files->key);
+        TEXT_COPY(key, files->key);
         object_own(writer, key, true);
     }
 }
@@ -73,7 +74,7 @@ json_t *reuse_step(const struct store *store, const struct model_key *run, const
     const struct store_object *newest = NULL;
     const struct kube_pipeline_step_status *found = NULL;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(&model_kind_pipelinerunprogress, run->namespace_name, prefix);
+    model_key_prefix(&model_kind_pipelinerunprogress, run->namespace_name, prefix);
     STORE_OBJECTS_FOREACH (progress, store, prefix) {
         if ((newest != NULL && progress->created_wall_ms < newest->created_wall_ms) ||
             !mentions(progress->body, digest))
@@ -87,9 +88,9 @@ json_t *reuse_step(const struct store *store, const struct model_key *run, const
     if (found == NULL)
         return NULL;
     json_t *taken = slice_parse(found->json);
-    (void)json_object_del(taken, "name");
-    (void)json_object_del(taken, "job");
+    json_object_del(taken, "name");
+    json_object_del(taken, "job");
     if (found->reused[0] == '\0')
-        (void)json_object_set_new(taken, "reused", name_of(newest));
+        json_object_set_new(taken, "reused", name_of(newest));
     return taken;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "control_internal.h"
 #include "model/pipeline/grid.h"
 #include "objects/object_controller.h"
@@ -41,7 +42,7 @@ static void note_message(const struct store *store, json_t *messages,
     const struct wire_assignment *assignment = NULL;
     buf_auto_t message = {.limit_bytes = MODEL_GRID_OUTPUTS_BYTES_MAX};
     char index[12];
-    (void)snprintf(index, sizeof(index), "%u", brief->ordinal);
+    TEXT_FORMAT(index, "%u", brief->ordinal);
     if (brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && json_object_get(messages, index) == NULL)
         assignment = store_assignment(store, brief->node, brief->pod_uid);
     if (assignment != NULL)
@@ -51,7 +52,7 @@ static void note_message(const struct store *store, json_t *messages,
            message.data[message.size_bytes - 1] != '\n')
         message.data[--message.size_bytes] = '\0';
     if (message.size_bytes > 0)
-        (void)json_object_set_new(messages, index, json_string(buf_text(&message)));
+        json_object_set_new(messages, index, json_string(buf_text(&message)));
 }
 
 void termination_write_all(const struct store *store, const struct model_key *job,
@@ -62,7 +63,7 @@ void termination_write_all(const struct store *store, const struct model_key *jo
     for (int stale = 0; stale < 2; stale++)
         STORE_BRIEFS_FOREACH (brief, store, .workload_uid = uid, .is_stale = stale)
             note_message(store, messages, brief);
-    (void)json_object_set_new(document, "messages", messages);
+    json_object_set_new(document, "messages", messages);
 }
 
 /* ---- The last pod */
@@ -89,9 +90,9 @@ void termination_write_last(const struct store *store, const uint8_t workload_ui
     json_t *images = json_array();
     for (size_t i = 0; i < assignment->containers_count; i++) {
         const struct bytes id = assignment->containers[i].image_id;
-        (void)json_array_append_new(images, json_stringn((const char *)id.data, id.size_bytes));
+        json_array_append_new(images, json_stringn((const char *)id.data, id.size_bytes));
     }
     describe(assignment, succeeded, &message);
-    (void)json_object_set_new(document, "images", images);
-    (void)json_object_set_new(document, "message", json_string(buf_text(&message)));
+    json_object_set_new(document, "images", images);
+    json_object_set_new(document, "message", json_string(buf_text(&message)));
 }

@@ -212,11 +212,11 @@ static void explain_precedence(const struct control *control,
                                char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_workload *other = workload_find(control, room->ahead);
-    (void)snprintf(
-        ret_reason, PLACE_REASON_BYTES, "the free capacity %s %.80s, which is ahead in the queue",
-        room->is_reserved ? "is reserved for" : "goes to",
-        keys_share_namespace(other->key, workload->key) ? strrchr(other->key, '/') + 1
-                                                        : "a workload of another namespace");
+    snprintf(ret_reason, PLACE_REASON_BYTES,
+             "the free capacity %s %.80s, which is ahead in the queue",
+             room->is_reserved ? "is reserved for" : "goes to",
+             keys_share_namespace(other->key, workload->key) ? strrchr(other->key, '/') + 1
+                                                             : "a workload of another namespace");
 }
 
 bool room_explain(const struct control *control, const struct control_view *view,
@@ -234,14 +234,14 @@ bool room_explain(const struct control *control, const struct control_view *view
         (room.places_count > 0 || room.ahead != NULL))
         room = (struct place_room){.ahead = holder->uid, .is_reserved = true};
     if (room.places_count > 0) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "not all pods of the gang have room");
+        snprintf(ret_reason, PLACE_REASON_BYTES, "not all pods of the gang have room");
         return workload->is_gang && vacancy != NULL && vacancy->room_boot_ms == BOOT_MS_NEVER;
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.ahead != NULL)
         explain_precedence(control, workload, &room, ret_reason);
     else if (!place_is_short(&spec->requests, &node.allocated, &node.capacity, ret_reason))
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reader.pressure.size_bytes,
-                       node.has_pressure ? (const char *)reader.pressure.data : "");
+        snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reader.pressure.size_bytes,
+                 node.has_pressure ? (const char *)reader.pressure.data : "");
     return true;
 }

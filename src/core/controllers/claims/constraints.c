@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "claims/duplicates.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
@@ -46,7 +47,7 @@ __attribute__((format(printf, 2, 3))) static void forbid(struct volume_constrain
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(place->reason, sizeof(place->reason), format, arguments);
+    vsnprintf(place->reason, sizeof(place->reason), format, arguments);
     va_end(arguments);
     place->nowhere = true;
 }
@@ -126,8 +127,7 @@ static void note_binding(struct volume_constraints *place, const struct store_ob
     place->node = binding->node;
     place->pvc = object;
     place->fails_over = binding->leased;
-    (void)snprintf(place->reason, sizeof(place->reason), "the data of claim \"%.60s\" is on %.60s",
-                   pvc, binding->node_name);
+    TEXT_FORMAT(place->reason, "the data of claim \"%.60s\" is on %.60s", pvc, binding->node_name);
 }
 
 /* Adds the constraints of a PVC cloned from `source`. The node with the source's data copies it and
@@ -191,9 +191,8 @@ static bool note_selected(const struct control_view *view, const struct store_ob
         return false;
     place->node = member->node;
     place->pvc = pvc;
-    (void)snprintf(place->reason, sizeof(place->reason), "claim \"%.60s\" has selected node %.*s",
-                   strrchr(pvc->key, '/') + 1, (int)member->record->name.size_bytes,
-                   (const char *)member->record->name.data);
+    TEXT_FORMAT(place->reason, "claim \"%.60s\" has selected node %.*s", strrchr(pvc->key, '/') + 1,
+                (int)member->record->name.size_bytes, (const char *)member->record->name.data);
     return true;
 }
 
@@ -304,8 +303,8 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
         const char *key = place->topologies[i]->key;
         if (pv_is_on_node(place->topologies[i], member))
             continue;
-        (void)snprintf(reason, PLACE_REASON_BYTES, "the node cannot access %s %.60s",
-                       model_key_kind(key)->name, strrchr(key, '/') + 1);
+        snprintf(reason, PLACE_REASON_BYTES, "the node cannot access %s %.60s",
+                 model_key_kind(key)->name, strrchr(key, '/') + 1);
         return false;
     }
     for (size_t i = 0; i < place->drivers_count; i++)
@@ -314,10 +313,10 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
     if (disk_bytes == 0 || place->size_bytes <= disk_bytes)
         return true;
     char requested[MODEL_QUANTITY_TEXT_BYTES_MAX], has[MODEL_QUANTITY_TEXT_BYTES_MAX];
-    (void)snprintf(reason, PLACE_REASON_BYTES,
-                   "the node's disk is too small: a claim requests %s, the disk has %s",
-                   model_quantity_format_whole(place->size_bytes, requested),
-                   model_quantity_format_whole(disk_bytes >> 20 << 20, has));
+    snprintf(reason, PLACE_REASON_BYTES,
+             "the node's disk is too small: a claim requests %s, the disk has %s",
+             model_quantity_format_whole(place->size_bytes, requested),
+             model_quantity_format_whole(disk_bytes >> 20 << 20, has));
     return false;
 }
 

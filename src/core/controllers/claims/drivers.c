@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "claims/matching.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/status_register.h"
@@ -38,8 +39,8 @@ bool driver_of(const struct store_object *object,
     const bool is_class = KUBE_OF(storage_class, object)->provisioner[0] != '\0';
     const char *name = is_class ? KUBE_OF(storage_class, object)->provisioner
                                 : KUBE_OF(persistent_volume, object)->spec->csi->driver;
-    (void)snprintf(ret_driver, MODEL_DRIVER_CHARS_MAX + 1, "%s",
-                   strlen(name) <= MODEL_DRIVER_CHARS_MAX ? name : "");
+    snprintf(ret_driver, MODEL_DRIVER_CHARS_MAX + 1, "%s",
+             strlen(name) <= MODEL_DRIVER_CHARS_MAX ? name : "");
     return is_class ? model_provisioner_is_external(ret_driver)
                     : model_driver_is_external(ret_driver);
 }
@@ -50,8 +51,7 @@ int64_t driver_volumes_max(const struct store *store, const char *driver,
                            const struct wire_member *member)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
-    (void)snprintf(name, sizeof(name), "%.*s", (int)member->name.size_bytes,
-                   (const char *)member->name.data);
+    TEXT_FORMAT(name, "%.*s", (int)member->name.size_bytes, (const char *)member->name.data);
     const struct kube_csi_node *node =
         KUBE_OF(csi_node, cluster_object(store, MODEL_KIND_CSINODE, name));
     const struct kube_csi_node_driver *entry = KUBE_FIND(node->spec->drivers, name, driver);
@@ -84,8 +84,8 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (driver_volumes_max(store, need->driver, member) < 0) {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "CSI driver %s is not registered on the node",
-                       need->driver);
+        snprintf(reason, PLACE_REASON_BYTES, "CSI driver %s is not registered on the node",
+                 need->driver);
         return false;
     }
     if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)
@@ -94,8 +94,8 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
                            model_key_prefix(&model_kind_csistoragecapacity, NULL, prefix))
         if (offers_capacity(KUBE_OF(csi_storage_capacity, offer), need, member))
             return true;
-    (void)snprintf(reason, PLACE_REASON_BYTES,
-                   "CSI driver %s reports too little free storage for the node", need->driver);
+    snprintf(reason, PLACE_REASON_BYTES,
+             "CSI driver %s reports too little free storage for the node", need->driver);
     return false;
 }
 

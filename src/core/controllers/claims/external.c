@@ -47,7 +47,7 @@ static void collect_uids(const struct external_claim *claims, size_t count, cons
     char uid[MODEL_UID_TEXT_BYTES];
     for (size_t i = 0; i < count; i++)
         if (strcmp(claims[i].driver, driver) == 0)
-            (void)json_object_set_new(uids, model_uid_format(claims[i].uid, uid), json_true());
+            json_object_set_new(uids, model_uid_format(claims[i].uid, uid), json_true());
 }
 
 bool externals_fit(const struct reconcile_context *ctx, const struct external_claim *claims,
@@ -68,9 +68,9 @@ bool externals_fit(const struct reconcile_context *ctx, const struct external_cl
                 collect_uids(pod->externals, pod->externals_count, driver, uids);
         if ((int64_t)json_object_size(uids) <= count_max)
             continue;
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "the node has reached its limit of %lld volumes of CSI driver %s",
-                       (long long)count_max, driver);
+        snprintf(reason, PLACE_REASON_BYTES,
+                 "the node has reached its limit of %lld volumes of CSI driver %s",
+                 (long long)count_max, driver);
         return false;
     }
     return true;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "controllers/csi.h"
 #include "controllers/storage_classes.h"
 #include "model/object/first_name.h"
@@ -211,14 +212,14 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     const bool reserves_external = KUBE_OF(volume_binding, reservation)->spec->external;
     search.lacks_class = class == NULL && is_for_driver(pvc, class);
     search.is_external = reserves_external || is_for_driver(pvc, class);
-    (void)model_uid_format(pvc->uid, search.uid);
+    model_uid_format(pvc->uid, search.uid);
     model_binding_volume_name(pvc->uid, search.own_volume);
     ret_choice->size_bytes = search.pvc.size_bytes;
     if (search.pvc.adopts) {
         ret_choice->adopts = true;
     } else if (search.pvc.source[0] != '\0' && !search.is_external) {
         ret_choice->kind = PV_COPY;
-        (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.pvc.source);
+        TEXT_COPY(ret_choice->source, search.pvc.source);
     } else if (!model_binding_read_volume(KUBE_OF(volume_binding, reservation), reserved)) {
         choose_free(&search, ret_choice);
     } else if (strcmp(reserved, search.own_volume) == 0 && !reserves_external) {

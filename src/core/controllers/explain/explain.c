@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "candidates/room.h"
 #include "scheduling/scheduling.h"
 #include "state/assignment_order.h"
@@ -70,17 +71,16 @@ static void compute_verdict(struct explanation *explanation, struct candidates *
         !why_not(explanation->ctx->control, view, explanation->workload, explanation->spec,
                  &candidates->affinity, &explanation->slot, verdict->member, verdict->text);
     if (verdict->holds)
-        (void)snprintf(verdict->text, sizeof(verdict->text), "%s",
-                       pod_info->ready   ? "runs the pod"
-                       : pod_info->moves ? "has the pod, which is moving to another node"
-                       : pod_info_is_finished(pod_info) ? "ran the pod to completion"
-                       : is_stopping(pod_info)          ? "has the pod, which is terminating"
-                                                        : "has the pod, which is not ready");
+        TEXT_COPY(verdict->text, pod_info->ready   ? "runs the pod"
+                                 : pod_info->moves ? "has the pod, which is moving to another node"
+                                 : pod_info_is_finished(pod_info) ? "ran the pod to completion"
+                                 : is_stopping(pod_info) ? "has the pod, which is terminating"
+                                                         : "has the pod, which is not ready");
     else if (verdict->may && replicas > 0)
-        (void)snprintf(verdict->text, sizeof(verdict->text),
-                       "can run the pod; already has %u of the workload's pods", replicas);
+        TEXT_FORMAT(verdict->text, "can run the pod; already has %u of the workload's pods",
+                    replicas);
     else if (verdict->may)
-        (void)snprintf(verdict->text, sizeof(verdict->text), "can run the pod");
+        TEXT_FORMAT(verdict->text, "can run the pod");
 }
 
 /* Computes whether each node can run the pod. Sorts the pod's current node first, then the nodes
@@ -181,9 +181,9 @@ static json_t *show_nodes(const struct explanation *explanation)
         const struct verdict *verdict = &explanation->verdicts[i];
         buf_auto_t name = BUF_INIT;
         why_name_node(explanation->ctx->view, verdict->member->node, &name);
-        (void)json_array_append_new(nodes, json_pack("{s:s, s:b, s:s}", "name", buf_text(&name),
-                                                     "fits", verdict->may || verdict->holds,
-                                                     "verdict", verdict->text));
+        json_array_append_new(nodes,
+                              json_pack("{s:s, s:b, s:s}", "name", buf_text(&name), "fits",
+                                        verdict->may || verdict->holds, "verdict", verdict->text));
     }
     return nodes;
 }
@@ -196,11 +196,11 @@ static void add_pod_info(const struct control_view *view, const struct pod_info 
     buf_auto_t node = BUF_INIT;
     if (assignment == NULL)
         return;
-    (void)json_object_set_new(
+    json_object_set_new(
         slot, "pod",
         json_stringn((const char *)assignment->pod_name.data, assignment->pod_name.size_bytes));
     why_name_node(view, pod_info->node, &node);
-    (void)json_object_set_new(slot, "node", json_string(buf_text(&node)));
+    json_object_set_new(slot, "node", json_string(buf_text(&node)));
 }
 
 static json_t *show_slot(const struct reconcile_context *ctx,
@@ -238,8 +238,8 @@ static void explain_slot(const struct reconcile_context *ctx,
     memcpy(explanation.slot.workload_uid, workload->uid, sizeof(workload->uid));
     compute_verdicts(&explanation);
     describe_next(&explanation, &next);
-    (void)json_object_set_new(slot, "nodes", show_nodes(&explanation));
-    (void)json_object_set_new(slot, "next", json_string(buf_text(&next)));
+    json_object_set_new(slot, "nodes", show_nodes(&explanation));
+    json_object_set_new(slot, "next", json_string(buf_text(&next)));
     mem_free(explanation.verdicts);
 }
 
@@ -262,7 +262,7 @@ static json_t *show_pending(const struct reconcile_context *ctx,
     const uint32_t ordinal = workload->controller->per_node ? 0 : (uint32_t)mirror->slot;
     json_t *slot = show_idle(
         ordinal, control_why(ctx->control, ctx->view, mirror->pod_uid, 0, why, sizeof(why)));
-    (void)json_object_set_new(slot, "pod", json_string(strrchr(pending->key, '/') + 1));
+    json_object_set_new(slot, "pod", json_string(strrchr(pending->key, '/') + 1));
     if (has_nodes && !workload->controller->per_node)
         explain_slot(ctx, workload, &(struct pod_info){.template_hash = mirror->template_hash},
                      ordinal, slot);
@@ -285,7 +285,7 @@ static json_t *list_slots(const struct reconcile_context *ctx,
                     ? pending_in_slot(ctx->control, ctx->view->store, workload, i)
                     : NULL;
             if (pending != NULL && healthy == 0)
-                (void)json_array_append_new(
+                json_array_append_new(
                     slots, show_pending(ctx, workload, pending, json_array_size(slots) == 0));
             if (view->slots[i].given_up || (pending != NULL && !pod_info->present) ||
                 (is_healthy(pod_info) || idle != NULL) != (healthy == 1))
@@ -295,7 +295,7 @@ static json_t *list_slots(const struct reconcile_context *ctx,
                                : show_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i);
             if (json_array_size(slots) == 0 && idle == NULL)
                 explain_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i, slot);
-            (void)json_array_append_new(slots, slot);
+            json_array_append_new(slots, slot);
         }
     return slots;
 }

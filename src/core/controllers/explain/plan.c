@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "model/object/scale_decision.h"
 #include "scheduling/scheduling.h"
@@ -32,9 +33,9 @@ static void add_entry(const struct planning *planning, uint32_t ordinal, const c
         return;
     if (node != 0)
         why_name_node(planning->ctx->view, node, &name);
-    (void)json_array_append_new(
-        planning->pods, json_pack("{s:I, s:s, s:s, s:s}", "slot", (json_int_t)ordinal, "action",
-                                  action, "node", buf_text(&name), "reason", reason));
+    json_array_append_new(planning->pods,
+                          json_pack("{s:I, s:s, s:s, s:s}", "slot", (json_int_t)ordinal, "action",
+                                    action, "node", buf_text(&name), "reason", reason));
 }
 
 static void add_waiting(const struct planning *planning, const struct candidates *candidates,
@@ -54,7 +55,7 @@ static void add_waiting(const struct planning *planning, const struct candidates
             affinity_explain(&candidates->affinity, i, reason))
             break;
         else
-            (void)snprintf(reason, sizeof(reason), "no node has enough free capacity");
+            TEXT_FORMAT(reason, "no node has enough free capacity");
     add_entry(planning, ordinal, "waits", 0, reason);
 }
 

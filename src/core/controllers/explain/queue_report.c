@@ -29,7 +29,7 @@ static bool report_may_name(struct queue_report *report, const char *namespace_n
     json_t *permission = json_object_get(report->permissions, namespace_name);
     if (permission == NULL) {
         permission = json_boolean(report->query->may_see(report->query->context, namespace_name));
-        (void)json_object_set_new(report->permissions, namespace_name, permission);
+        json_object_set_new(report->permissions, namespace_name, permission);
     }
     return json_is_true(permission);
 }
@@ -52,9 +52,9 @@ static json_t *show_reservation(struct queue_report *report, const struct place_
     for (size_t i = 0; i < listing->reserved_count; i++) {
         buf_auto_t name = BUF_INIT;
         why_name_node(report->view, listing->reserved_nodes[i], &name);
-        (void)json_array_append_new(nodes, json_string(buf_text(&name)));
+        json_array_append_new(nodes, json_string(buf_text(&name)));
     }
-    (void)json_object_set_new(json, "nodes", nodes);
+    json_object_set_new(json, "nodes", nodes);
     field_set_time(json, "lapseTime", now.wall_ms + listing->lapse_boot_ms - now.boot_ms);
     return json;
 }
@@ -65,19 +65,19 @@ static bool report_entry(void *context, const struct place_listing *listing)
     const struct control_queue_query *query = report->query;
     report->position++;
     if (listing->reserved_count > 0)
-        (void)json_array_append_new(report->later_reservations, show_reservation(report, listing));
+        json_array_append_new(report->later_reservations, show_reservation(report, listing));
     if ((query->workload_uid != NULL && memcmp(query->workload_uid, listing->uid, 16) != 0) ||
         (query->namespace_name[0] != '\0' &&
          strcmp(query->namespace_name, listing->namespace_name) != 0) ||
         (query->workload_uid == NULL && !report_may_name(report, listing->namespace_name)))
         return true;
-    (void)json_array_extend(report->reservations, report->later_reservations);
-    (void)json_array_clear(report->later_reservations);
+    json_array_extend(report->reservations, report->later_reservations);
+    json_array_clear(report->later_reservations);
     const size_t index = json_array_size(report->items);
     if (report->count++ < ITEMS_MAX) {
         report->slots[index].uid = listing->uid;
         report->slots[index].ordinal = listing->ordinal;
-        (void)json_array_append_new(report->items, show_entry(report, listing));
+        json_array_append_new(report->items, show_entry(report, listing));
     }
     return true;
 }
@@ -99,7 +99,7 @@ json_t *control_queue_report(const struct control *control, const struct control
         char why[512];
         (void)control_why(control, view, report.slots[i].uid, report.slots[i].ordinal, why,
                           sizeof(why));
-        (void)json_object_set_new(json_array_get(report.items, i), "reason", json_string(why));
+        json_object_set_new(json_array_get(report.items, i), "reason", json_string(why));
     }
     return json_pack("{s:s, s:I, s:I, s:o, s:o}", "kind", "Queue", "count", report.count, "total",
                      report.count > 0 ? report.position : 0, "items", report.items, "reservations",

@@ -3,7 +3,6 @@
 
 static uint32_t slots(const struct model_workload *spec)
 {
-    (void)spec;
     return 1; /* One slot on each node. */
 }
 
@@ -89,7 +88,7 @@ static void status(const struct workload_view *workload, json_t *status)
         "currentNumberScheduled", current, "numberMisscheduled",
         (json_int_t)workload->misplaced_count, "numberReady", ready, "updatedNumberScheduled",
         updated, "numberAvailable", available, "numberUnavailable", desired - available);
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
 }
 
 const struct controller controller_daemonset = {

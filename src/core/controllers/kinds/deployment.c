@@ -63,7 +63,7 @@ static void add_paused(const struct workload_view *workload, json_t *status)
 {
     json_t *condition = status_condition(status, "Progressing", false, "DeploymentPaused",
                                          "Deployment is paused", workload->written_wall_ms);
-    (void)json_object_set_new(condition, "status", json_string("Unknown"));
+    json_object_set_new(condition, "status", json_string("Unknown"));
     field_set_time(condition, "lastUpdateTime", workload->written_wall_ms);
 }
 
@@ -89,19 +89,19 @@ static void status(const struct workload_view *workload, json_t *status)
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
         "replicas", pods->active + completed, "updatedReplicas", pods->updated + completed,
         "readyReplicas", (json_int_t)pods->ready, "availableReplicas", pods->available + completed);
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
     const uint32_t expected = pods->active > replicas ? pods->active : replicas;
     if (expected > pods->available)
-        (void)json_object_set_new(status, "unavailableReplicas",
-                                  json_integer((json_int_t)(expected - pods->available)));
+        json_object_set_new(status, "unavailableReplicas",
+                            json_integer((json_int_t)(expected - pods->available)));
     if (pods->completed > 0)
-        (void)json_object_set_new(status, "completedReplicas", json_integer(completed));
+        json_object_set_new(status, "completedReplicas", json_integer(completed));
     /* The API turns this field into the revision annotation. */
     if (workload->rollout.is_recorded || workload->adopted.revision != 0)
-        (void)json_object_set_new(status, "revision",
-                                  json_integer(workload->rollout.is_recorded
-                                                   ? workload->rollout.revision
-                                                   : workload->adopted.revision));
+        json_object_set_new(status, "revision",
+                            json_integer(workload->rollout.is_recorded
+                                             ? workload->rollout.revision
+                                             : workload->adopted.revision));
     add_available(workload, status);
     if (workload->rollout.failure != NULL)
         field_set_time(status_condition(status, "Progressing", false, "ProgressDeadlineExceeded",

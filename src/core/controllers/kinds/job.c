@@ -8,6 +8,7 @@
 
 #include "base/backoff.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "kinds/gang.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
@@ -264,7 +265,7 @@ static void set_end(json_t *status, const struct run_progress *progress, const c
 static void set_success(json_t *status, const struct run_progress *progress, bool is_complete)
 {
     char message[48];
-    (void)snprintf(message, sizeof(message), "Matched rules at index %u", progress->met_rule);
+    TEXT_FORMAT(message, "Matched rules at index %u", progress->met_rule);
     add_condition(status, "SuccessCriteriaMet", "SuccessPolicy", message, progress->met_wall_ms);
     if (is_complete)
         add_condition(status, "Complete", "SuccessPolicy", message, progress->ended_wall_ms);
@@ -284,17 +285,17 @@ static void status(const struct workload_view *workload, json_t *status)
                   "failed", (json_int_t)run.failures, "terminating",
                   (json_int_t)(progress->result[0] == '\0' ? count_terminating(workload) : 0),
                   "uncountedTerminatedPods");
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
     field_set_time(status, "startTime", progress->started_wall_ms);
     if (complete)
         field_set_time(status, "completionTime", progress->ended_wall_ms);
     if (progress->gang.begun > 0)
-        (void)json_object_set_new(status, "attempt", json_integer(progress->gang.begun));
+        json_object_set_new(status, "attempt", json_integer(progress->gang.begun));
     if (workload->spec->run.indexed)
-        (void)json_object_set_new(status, "completedIndexes", job_completed_indexes(workload));
+        json_object_set_new(status, "completedIndexes", job_completed_indexes(workload));
     if (workload->spec->run.retries_per_index != UINT32_MAX)
-        (void)json_object_set_new(status, "failedIndexes",
-                                  ranges_write(workload->slots_count, index_failed, workload));
+        json_object_set_new(status, "failedIndexes",
+                            ranges_write(workload->slots_count, index_failed, workload));
     if (suspended)
         add_condition(status, "Suspended", "JobSuspended", "Job suspended",
                       workload->generation > 1 ? workload->written_wall_ms

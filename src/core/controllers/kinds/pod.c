@@ -3,7 +3,6 @@
 
 static uint32_t slots(const struct model_workload *spec)
 {
-    (void)spec;
     return 1;
 }
 
@@ -15,7 +14,6 @@ static bool runs_once(const struct model_workload *spec)
 static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
-    (void)ordinal, (void)uid;
     buf_append_text(name, spec->name);
 }
 

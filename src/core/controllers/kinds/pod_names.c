@@ -18,7 +18,6 @@ void name_suffix(const uint8_t uid[static 16], struct buf *name)
 void name_from_template(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name)
 {
-    (void)ordinal;
     model_revision_name(model_kind_info(spec->kind), spec->name, spec->template_hash, name);
     name_suffix(uid, name);
 }
@@ -26,7 +25,6 @@ void name_from_template(const struct model_workload *spec, uint32_t ordinal,
 void name_from_workload(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name)
 {
-    (void)ordinal;
     name_prefix(spec, NAME_SUFFIX_CHARS, name);
     name_suffix(uid, name);
 }

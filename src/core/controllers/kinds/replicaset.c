@@ -14,7 +14,7 @@ static void status(const struct workload_view *workload, json_t *status)
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
         "replicas", (json_int_t)pods->active, "fullyLabeledReplicas", (json_int_t)pods->active,
         "readyReplicas", (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available);
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
 }
 
 const struct controller controller_replicaset = {

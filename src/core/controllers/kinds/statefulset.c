@@ -156,7 +156,6 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
 static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
-    (void)uid;
     buf_printf(name, "%s-%u", spec->name, ordinal);
 }
 
@@ -192,7 +191,7 @@ static void status(const struct workload_view *workload, json_t *status)
         "updatedReplicas", (json_int_t)pods->updated, "collisionCount", (json_int_t)0,
         "currentRevision", revision_name(workload->spec, former), "updateRevision",
         revision_name(workload->spec, workload->spec->template_hash));
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
 }
 
 const struct controller controller_statefulset = {

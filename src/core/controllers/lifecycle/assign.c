@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
 #include "claims/constraints.h"
@@ -84,7 +85,7 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
     struct control *control = ctx->control;
     const char *obstacle = assign_obstacle(ctx, spec, ordinal);
     if (obstacle != NULL) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", obstacle);
+        snprintf(ret_reason, PLACE_REASON_BYTES, "%s", obstacle);
         return false;
     }
     if (!place_allocator_admit(&control->allocator, pod_uid, spec, force, ret_reason))
@@ -111,8 +112,8 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
     /* Finished pods keep their records, and must leave the store's reserve to replacements. */
     if (workload->controller->runs_to_completion && store_is_full(ctx->view->store) &&
         !workload->slots[ordinal].was_assigned) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES,
-                       "the cluster's state is full; delete finished Jobs");
+        snprintf(ret_reason, PLACE_REASON_BYTES,
+                 "the cluster's state is full; delete finished Jobs");
         return DECLINE_HOLD_MS;
     }
     volume_constraints(ctx->view, spec, ordinal, &place);
@@ -122,7 +123,7 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
          affinity_forbids(ctx->control, ctx->view, workload, spec, ordinal, ret_reason)))
         return SHORT_HOLD_MS;
     if (options->is_queued && !room_is_here(ctx, workload, spec, ordinal)) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "the node has no room");
+        snprintf(ret_reason, PLACE_REASON_BYTES, "the node has no room");
         return REFUSAL_HOLD_MS;
     }
     MEM_AUTO struct external_claim *claims =
@@ -175,11 +176,11 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
     char reason[WIRE_ASSIGNMENT_REASON_BYTES_MAX + 1] = "UnexpectedAdmissionError";
     if (string_has_prefix(message, PLACE_SHORTAGE_PREFIX)) {
         const char *resource = message + strlen(PLACE_SHORTAGE_PREFIX);
-        (void)snprintf(reason, sizeof(reason), "OutOf%.*s", (int)strcspn(resource, ":"), resource);
+        TEXT_FORMAT(reason, "OutOf%.*s", (int)strcspn(resource, ":"), resource);
         if (strchr(reason, ' ') != NULL)
             *strchr(reason, ' ') = '-'; /* "ephemeral storage" */
     } else if (string_has_prefix(message, "host port")) {
-        (void)snprintf(reason, sizeof(reason), "NodePorts");
+        TEXT_FORMAT(reason, "NodePorts");
     }
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
     assignment->reason = bytes_of_string(reason);

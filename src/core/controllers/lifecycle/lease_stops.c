@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "controllers/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "model/units/timestamp.h"
@@ -67,10 +68,10 @@ void lease_stops_record(const struct reconcile_context *ctx, struct wire_assignm
         stops->reported_count = 0;
     stops->reported_count++;
     stops->reported_until_boot_ms = ctx->view->now.boot_ms + REPORTED_MS;
-    (void)snprintf(stops->problem, sizeof(stops->problem),
-                   "%u %s stopped because a lease could not be renewed, most recently %.100s at %s",
-                   stops->reported_count, stops->reported_count == 1 ? "pod was" : "pods were",
-                   name, timestamp_format(ctx->view->now.wall_ms, time));
+    TEXT_FORMAT(stops->problem,
+                "%u %s stopped because a lease could not be renewed, most recently %.100s at %s",
+                stops->reported_count, stops->reported_count == 1 ? "pod was" : "pods were", name,
+                timestamp_format(ctx->view->now.wall_ms, time));
 }
 
 const char *control_lease_stops(const struct control *control, boot_ms_t now_boot_ms)

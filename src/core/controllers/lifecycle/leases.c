@@ -26,6 +26,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "lifecycle/lease_stops.h"
 #include "lifecycle/lifecycle.h"
@@ -190,8 +191,8 @@ void control_on_lease_response(struct control *control,
     }
     lease->ticket = 0;
     lease->outcome = response->outcome;
-    (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)response->holder.size_bytes,
-                   (const char *)response->holder.data);
+    TEXT_FORMAT(lease->holder, "%.*s", (int)response->holder.size_bytes,
+                (const char *)response->holder.data);
     if (response->outcome == CONTROL_LEASE_GRANTED) {
         note_grant(lease, response, now_boot_ms);
     } else {

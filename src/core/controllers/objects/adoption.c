@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
@@ -84,8 +85,8 @@ static void consider(struct pass *pass, const char *parent_key, const char *chil
 static void consider_all(struct pass *pass, const struct model_kind_info *kind, bool are_parents)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(kind, pass->key.namespace_name, prefix);
-    (void)model_key_format(&pass->key, own);
+    model_key_prefix(kind, pass->key.namespace_name, prefix);
+    model_key_format(&pass->key, own);
     for (const struct control_workload *other = unfinished_from(pass->view->control, prefix);
          other != NULL && string_has_prefix(other->key, prefix) &&
          !object_writer_is_spent(pass->writer);
@@ -106,7 +107,7 @@ static void adopt_history(struct pass *pass, const struct model_kind_info *kind)
     struct keys keys = {.items = NULL};
     if (!has_shared_history(kind) || !model_revision_key(&pass->key, 0, &revision))
         return;
-    (void)model_key_format(&revision, prefix);
+    model_key_format(&revision, prefix);
     strrchr(prefix, '-')[1] = '\0';
     STORE_OBJECTS_FOREACH (object, pass->view->store, prefix)
         keys_add(&keys, object->key);
@@ -229,7 +230,7 @@ static uint32_t replicas_of(const struct object_view *view, const char *key)
             adopted_pod_state(view->control, view->store, pod) == ADOPTED_POD_FINISHED)
             continue;
         json_auto_t *spec = slice_parse(KUBE_OF(pod_parts, pod)->spec->json);
-        (void)json_object_del(spec, "nodeName");
+        json_object_del(spec, "nodeName");
         count += json_equal(spec, admitted) != 0;
     }
     return count;
@@ -243,7 +244,7 @@ static void revive_revisions(const struct object_view *view, const struct object
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct model_workload *spec = view->workload->spec;
     uint32_t total = 0;
-    (void)snprintf(key, sizeof(key), "%s", view->object->key);
+    TEXT_COPY(key, view->object->key);
     for (size_t i = 0; i < owned->count; i++)
         total += replicas_of(view, owned->items[i]);
     for (size_t i = 0; i < owned->count && !object_writer_is_spent(writer); i++) {

@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/custom/object.h"
 #include "model/object/finalizers.h"
 #include "state/custom_resources.h"
@@ -28,11 +29,11 @@ bool custom_objects_next_prefix(const struct store *store, const char *namespace
     char after[MODEL_KEY_TEXT_BYTES_MAX] = "";
     /* No UTF-8 text has this byte, so it follows all keys of the resource. */
     if (prefix[0] != '\0')
-        (void)snprintf(after, sizeof(after), "%.*s\xff",
-                       (int)min_u64(strcspn(prefix, "/"), MODEL_KEY_TYPE_CHARS_MAX) + 1, prefix);
+        TEXT_FORMAT(after, "%.*s\xff",
+                    (int)min_u64(strcspn(prefix, "/"), MODEL_KEY_TYPE_CHARS_MAX) + 1, prefix);
     STORE_OBJECTS_FOREACH (object, store, MODEL_CUSTOM_PREFIX, .after = after) {
-        (void)snprintf(prefix, MODEL_KEY_TEXT_BYTES_MAX, "%.*s/%s/", (int)strcspn(object->key, "/"),
-                       object->key, namespace_name);
+        snprintf(prefix, MODEL_KEY_TEXT_BYTES_MAX, "%.*s/%s/", (int)strcspn(object->key, "/"),
+                 object->key, namespace_name);
         return true;
     }
     return false;

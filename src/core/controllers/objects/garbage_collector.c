@@ -225,8 +225,8 @@ static void find_waiting(struct dependents *dependents, const char *key)
     const struct store_object *object = store_object(dependents->store, key);
     if (object != NULL && dependents->waiting_count < CYCLE_MAX && !is_waiting(dependents, key) &&
         is_deleting_in_foreground(object))
-        (void)snprintf(dependents->waiting[dependents->waiting_count++], MODEL_KEY_TEXT_BYTES_MAX,
-                       "%s", key);
+        snprintf(dependents->waiting[dependents->waiting_count++], MODEL_KEY_TEXT_BYTES_MAX, "%s",
+                 key);
 }
 
 static void find_all_waiting(struct dependents *dependents, const char *key)
@@ -245,7 +245,7 @@ static void note_dependent(struct dependents *dependents, const char *key)
 {
     if (dependents->count < DEPENDENTS_MAX && !is_waiting(dependents, key) &&
         !saved_awaits_pods(dependents->store, key))
-        (void)snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
+        snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
 }
 
 /* Returns true if the object has an owner that is not being deleted in the foreground. */

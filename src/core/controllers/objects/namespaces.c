@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "custom_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
@@ -147,7 +148,7 @@ bool namespaces_defer_deletion(const struct object_view *view, boot_ms_t *ret_re
                         : !isolates_pods(kind) || store_last_deletion(view->store, text) == 0)
         return false;
     if (strcmp(survey->name, key.namespace_name) != 0) {
-        (void)snprintf(survey->name, sizeof(survey->name), "%s", key.namespace_name);
+        TEXT_COPY(survey->name, key.namespace_name);
         survey->pods = find_pods(view, key.namespace_name);
     }
     *ret_retry_boot_ms = current != NULL ? BOOT_MS_NEVER : view->now.boot_ms + RECHECK_MS_MAX;

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/object/failure_record.h"
 #include "state/workloads.h"
 #include "writes/writer.h"
@@ -62,11 +63,9 @@ struct crash crashes_find(const struct wire_assignment *before, const struct wir
             continue;
         struct crash crash = {
             .reason = reason, .exit_code = now->last_exit_code, .is_long = run_ms >= LONG_RUN_MS};
-        (void)snprintf(crash.pod, sizeof(crash.pod), "%.*s", (int)after->pod_name.size_bytes,
-                       after->pod_name.data);
-        (void)snprintf(crash.container, sizeof(crash.container), "%.*s", (int)now->name.size_bytes,
-                       now->name.data);
-        (void)snprintf(crash.template, sizeof(crash.template), "%016" PRIx64, after->template_hash);
+        TEXT_FORMAT(crash.pod, "%.*s", (int)after->pod_name.size_bytes, after->pod_name.data);
+        TEXT_FORMAT(crash.container, "%.*s", (int)now->name.size_bytes, now->name.data);
+        TEXT_FORMAT(crash.template, "%016" PRIx64, after->template_hash);
         return crash;
     }
     return (struct crash){.reason = NULL};

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "state/workloads.h"
 #include "status/permits.h"
@@ -16,7 +17,7 @@ void verdict_write(const struct reconcile_context *ctx, const struct control_wor
 static json_t *node_json(uint64_t node)
 {
     char text[17];
-    (void)snprintf(text, sizeof(text), "%016" PRIx64, node);
+    TEXT_FORMAT(text, "%016" PRIx64, node);
     return json_string(text);
 }
 
@@ -27,16 +28,15 @@ bool permit_write(const struct reconcile_context *ctx, const struct control_work
     KUBE_LOCAL_TREE(pod_status, status, permit->status);
     json_t *fields = json_pack("{s:I, s:o, s:s}", "step", (json_int_t)(permit->step + 1), "holder",
                                node_json(permit->holder), "result", status->phase);
-    (void)json_object_set_new(fields, "incarnation",
-                              json_integer((json_int_t)ctx->control->config.generation));
-    (void)json_object_set_new(fields, "creator", node_json(permit->creator));
+    json_object_set_new(fields, "incarnation",
+                        json_integer((json_int_t)ctx->control->config.generation));
+    json_object_set_new(fields, "creator", node_json(permit->creator));
     if (permit->next != 0)
-        (void)json_object_set_new(fields, "next", node_json(permit->next));
+        json_object_set_new(fields, "next", node_json(permit->next));
     if (permit->is_used)
-        (void)json_object_set_new(fields, "pod",
-                                  json_string(model_uid_format(permit->pod_uid, uid)));
+        json_object_set_new(fields, "pod", json_string(model_uid_format(permit->pod_uid, uid)));
     if (permit->status != NULL)
-        (void)json_object_set(fields, "status", permit->status);
+        json_object_set(fields, "status", permit->status);
     progress_write(ctx, workload, permit_name(workload, permit->ordinal), fields);
     struct permit written = permit_read(ctx->view->store, workload, permit->ordinal);
     bool is_written = written.step == permit->step + 1;

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
@@ -58,7 +59,7 @@ static void add_amount(json_t *amounts, const char *resource, uint64_t more)
 {
     uint64_t before = amount_of(amounts, resource);
     uint64_t sum = more > INT64_MAX - before ? INT64_MAX : before + more;
-    (void)json_object_set_new(amounts, resource, json_integer((json_int_t)sum));
+    json_object_set_new(amounts, resource, json_integer((json_int_t)sum));
 }
 
 /* Returns the pod's workload if the pod has an older template and the new pod is not part of that
@@ -95,14 +96,14 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
     uint64_t uid[2];
     const bool is_resized = rollout == NULL && assignment->has_resize;
     memcpy(uid, is_resized ? assignment->pod_uid : assignment->slot.workload_uid, sizeof(uid));
-    (void)snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, uid[0], uid[1],
-                   rollout != NULL ? rollout->template_hash
-                                   : assignment->template_hash ^ assignment->mutation);
+    TEXT_FORMAT(key, "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, uid[0], uid[1],
+                rollout != NULL ? rollout->template_hash
+                                : assignment->template_hash ^ assignment->mutation);
     json_t *amounts = json_object_get(usage->templates, key);
     if (amounts != NULL)
         return amounts;
     amounts = json_object();
-    (void)json_object_set_new(usage->templates, key, amounts);
+    json_object_set_new(usage->templates, key, amounts);
     struct control *control = usage->ctx->control;
     const struct store_object *current =
         rollout != NULL ? store_object(usage->ctx->view->store, rollout->key) : NULL;
@@ -354,7 +355,7 @@ bool quota_allows_resize(const struct reconcile_context *ctx, const struct contr
                                 .message = BUF_INIT};
     const bool waits = has_quotas(&check) && check_quotas(&check) != 0;
     if (waits)
-        (void)snprintf(ret_reason, reason_bytes, "%s", buf_text(&check.message));
+        snprintf(ret_reason, reason_bytes, "%s", buf_text(&check.message));
     buf_fini(&check.message);
     return !waits;
 }

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
 #include "quota_wait.h"
@@ -57,7 +58,7 @@ static enum place_resize reserve_for(struct resize_draft *draft, struct bytes bo
     struct wire_resources *reserved = &draft->assignment.requests;
     version_auto_t version = {.spec = NULL};
     if (!version_decode(body, 0, &version)) {
-        (void)snprintf(draft->shortage, sizeof(draft->shortage), "the node cannot decode the Pod");
+        TEXT_FORMAT(draft->shortage, "the node cannot decode the Pod");
         return PLACE_RESIZE_INFEASIBLE;
     }
     const struct model_requests *requests = &version.spec->requests;

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controllers/pod_use.h"
 #include "state/pods.h"
 #include "state/workloads.h"
@@ -127,7 +128,7 @@ static void follow_update(const struct reconcile_context *ctx, struct control_po
         return;
     update->shown_boot_ms = waits ? now_boot_ms : 0;
     if (waits)
-        (void)snprintf(message, sizeof(message), UPDATE_MESSAGE "%s", use->missing);
+        TEXT_FORMAT(message, UPDATE_MESSAGE "%s", use->missing);
     for (char *at = message; *at != '\0'; at++) /* It may quote a server. */
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
     if (waits ? bytes_equal_string(assignment.message, message)

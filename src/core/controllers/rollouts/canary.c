@@ -14,6 +14,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/canaries.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
@@ -72,8 +73,8 @@ static void survey_pod(struct survey *survey, const struct wire_assignment *assi
     survey->pods_count++;
     survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;
     /* Include the node's generation, so that a pod counts as new after a reboot. */
-    (void)snprintf(id, sizeof(id), "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
-                   assignment->node_generation);
+    TEXT_FORMAT(id, "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
+                assignment->node_generation);
     const struct kube_canary_pod_map before = survey->watched_before;
     size_t at;
     BISECT(at, before.count, strcmp(before.items[at].key, id) < 0);
@@ -81,15 +82,14 @@ static void survey_pod(struct survey *survey, const struct wire_assignment *assi
         const struct kube_canary_pod *seen = before.items[at].value;
         const char *failure = failure_of(assignment, seen);
         if (failure != NULL)
-            (void)snprintf(survey->failure, sizeof(survey->failure), "pod %.*s %s",
-                           (int)assignment->pod_name.size_bytes,
-                           (const char *)assignment->pod_name.data, failure);
-        (void)json_object_set_new(survey->watched, id, model_body_parse(seen->json));
+            TEXT_FORMAT(survey->failure, "pod %.*s %s", (int)assignment->pod_name.size_bytes,
+                        (const char *)assignment->pod_name.data, failure);
+        json_object_set_new(survey->watched, id, model_body_parse(seen->json));
     } else if (assignment->ready && survey->pods_count <= WATCHED_PODS_MAX) {
         survey->new_count++;
-        (void)json_object_set_new(survey->watched, id,
-                                  json_pack("{s:I, s:I}", "sequence", (json_int_t)assignment->seq,
-                                            "restarts", restarts_of(assignment)));
+        json_object_set_new(survey->watched, id,
+                            json_pack("{s:I, s:I}", "sequence", (json_int_t)assignment->seq,
+                                      "restarts", restarts_of(assignment)));
     }
 }
 
@@ -135,7 +135,7 @@ static void survey_ingress(const struct object_view *view, const struct model_in
         const char *name = ingress->routes[i].service;
         if (json_object_get(visited, name) == NULL)
             survey_service(view, ingress->namespace_name, name, survey);
-        (void)json_object_set_new(visited, name, json_true());
+        json_object_set_new(visited, name, json_true());
     }
     ASSERT(survey->ready_count <= survey->pods_count);
 }
@@ -286,10 +286,10 @@ void control_report_canary(const struct control_view *view, const struct canary_
     size_t size_bytes = 0;
     if (max_percent == UINT32_MAX || 100 * errors->failed_count <= max_percent * count)
         return;
-    (void)snprintf(reason, sizeof(reason),
-                   "%" PRIu64 " of %" PRIu64 " requests failed on one node; the limit is %" PRIu32
-                   "%%",
-                   errors->failed_count, errors->requests_count, max_percent);
+    TEXT_FORMAT(reason,
+                "%" PRIu64 " of %" PRIu64 " requests failed on one node; the limit is %" PRIu32
+                "%%",
+                errors->failed_count, errors->requests_count, max_percent);
     json_auto_t *json = stopped(object, reason);
     MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
     (void)output->write_object(

@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
@@ -54,7 +55,7 @@ static void note_revision(struct revisions *revisions, const char *key)
     struct revision revision = {.number = model_revision_of_body(object->body)};
     if (model_replicas_of(object->body) > 0)
         revision.replicas = (uint32_t)model_replicas_of(object->body);
-    (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
+    TEXT_COPY(revision.key, key);
     revision_copy_hash(revisions->workload, object, revision.hash);
     size_t at = revisions->count++;
     for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
@@ -137,7 +138,7 @@ static json_t *pairs_json(struct model_pairs pairs)
 {
     json_t *json = json_object();
     KUBE_FOREACH (pair, pairs)
-        (void)json_object_set_new(json, pair.key, json_string(pair.value));
+        json_object_set_new(json, pair.key, json_string(pair.value));
     return json;
 }
 
@@ -156,14 +157,14 @@ static json_t *annotations_of(const struct subject *subject, json_t *images, jso
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
     json_t *annotations = pairs_json(KUBE_METADATA(subject->workload)->annotations);
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
-        (void)json_object_del(annotations, own[i]);
+        json_object_del(annotations, own[i]);
     if (images != NULL)
-        (void)json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);
+        json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);
     if (rollout != NULL)
-        (void)json_object_set_new(annotations, MODEL_ANNOTATION_ROLLOUT, rollout);
+        json_object_set_new(annotations, MODEL_ANNOTATION_ROLLOUT, rollout);
     if (model_kind_is_workload(subject->kind))
-        (void)json_object_set_new(annotations, MODEL_ANNOTATION_REVISION,
-                                  json_sprintf("%ld", subject->number));
+        json_object_set_new(annotations, MODEL_ANNOTATION_REVISION,
+                            json_sprintf("%ld", subject->number));
     return annotations;
 }
 
@@ -191,7 +192,7 @@ static void write_revision(const struct object_writer *writer, const struct subj
 {
     const struct kube_workload_parts_spec *spec = KUBE_OF(workload_parts, subject->workload)->spec;
     json_t *labels = pairs_json(spec->template->metadata->labels);
-    (void)json_object_set_new(labels, subject->kind->revision_label, json_string(subject->hash));
+    json_object_set_new(labels, subject->kind->revision_label, json_string(subject->hash));
     json_auto_t *document = json_pack(
         "{s:s, s:s, s:{s:s, s:s, s:o, s:o, s:[o]}}", "apiVersion", subject->kind->api_version,
         "kind", subject->kind->name, "metadata", "name", subject->key.name, "namespace",

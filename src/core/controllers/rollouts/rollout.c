@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -90,12 +91,11 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
     char mark[160];
     const char *hash =
         model_pairs_text(&KUBE_METADATA(complete)->labels, model_kind_replicaset.revision_label);
-    (void)snprintf(mark, sizeof(mark),
-                   "%s revision %ld made no progress for %u s; rolled back to %ld", hash, failed,
-                   view->workload->spec->progress_deadline_seconds, model_revision_of(revision));
+    TEXT_FORMAT(mark, "%s revision %ld made no progress for %u s; rolled back to %ld", hash, failed,
+                view->workload->spec->progress_deadline_seconds, model_revision_of(revision));
     model_annotate(deployment, MODEL_ANNOTATION_UNDONE, json_string(mark));
-    (void)json_object_set_new(spec, "template", model_revision_template(revision));
-    (void)json_object_set_new(deployment, "spec", spec);
+    json_object_set_new(spec, "template", model_revision_template(revision));
+    json_object_set_new(deployment, "spec", spec);
     if (fits_quotas(view, deployment))
         return deployment;
     object_report(writer, "cannot roll back: the earlier template would exceed a ResourceQuota");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "state/pods.h"
 #include "state/tracked_volumes.h"
@@ -101,10 +102,10 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
         TAILQ_INSERT_TAIL(&control->attachments.list, attachment, link);
         attachment_schedule(control, attachment, 0);
     }
-    (void)snprintf(attachment->volume, sizeof(attachment->volume), "%s", strrchr(pv->key, '/') + 1);
+    TEXT_COPY(attachment->volume, strrchr(pv->key, '/') + 1);
     if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                       volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name))
-        (void)model_key_format(&key, attachment->claim_key);
+        model_key_format(&key, attachment->claim_key);
     (void)model_uid_parse(volume->spec->claim_ref->uid, attachment->claim_uid);
     if (attachment->revision != control->attachments.revision)
         review_aliases(control, view, attachment, pv);

@@ -11,12 +11,12 @@ json_t *status_condition(json_t *status, const char *type, bool is_true, const c
     json_t *conditions = json_object_get(status, "conditions");
     if (conditions == NULL) {
         conditions = json_array();
-        (void)json_object_set_new(status, "conditions", conditions);
+        json_object_set_new(status, "conditions", conditions);
     }
     json_t *condition = json_pack("{s:s, s:s, s:s, s:s}", "type", type, "status",
                                   is_true ? "True" : "False", "reason", reason, "message", message);
     field_set_time(condition, "lastTransitionTime", since_wall_ms);
-    (void)json_array_append_new(conditions, condition);
+    json_array_append_new(conditions, condition);
     return condition;
 }
 

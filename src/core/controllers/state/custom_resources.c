@@ -12,7 +12,7 @@ bool custom_objects_prefix(const struct store_object *definition, const char *na
     if (definition == NULL || !model_definition_key_type(definition->body, type))
         return false;
     info.key_type = type;
-    (void)model_key_prefix(&info, namespace_name, ret_text);
+    model_key_prefix(&info, namespace_name, ret_text);
     return true;
 }
 

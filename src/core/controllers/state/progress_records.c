@@ -18,8 +18,8 @@ bool progress_key_of(const struct control_workload *workload, struct progress_na
     model_progress_key(ret_key, MODEL_KIND_JOBPROGRESS, workload->uid);
     size_t chars = strlen(ret_key->name);
     if (name.ordinal != NO_SLOT)
-        (void)snprintf(ret_key->name + chars, sizeof(ret_key->name) - chars, ".%s%" PRIu32,
-                       name.is_permit ? "p" : "", name.ordinal);
+        snprintf(ret_key->name + chars, sizeof(ret_key->name) - chars, ".%s%" PRIu32,
+                 name.is_permit ? "p" : "", name.ordinal);
     return true;
 }
 

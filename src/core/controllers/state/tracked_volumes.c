@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "state/pods.h"
 #include "state/tracked_volumes.h"
 #include "state/workloads.h"
@@ -55,7 +56,7 @@ boot_ms_t replication_deadline(const struct replication *replication)
 
 static void identify(struct tracked_volume *volume, const char *key, const uint8_t uid[static 16])
 {
-    (void)snprintf(volume->claim.key, sizeof(volume->claim.key), "%s", key);
+    TEXT_COPY(volume->claim.key, key);
     memcpy(volume->claim.binding.claim_uid, uid, 16);
 }
 
@@ -116,7 +117,7 @@ void fencing_note_claims(struct control_pod *pod, const struct model_workload *s
         char text[MODEL_KEY_TEXT_BYTES_MAX];
         if (!model_claim_of_slot(spec, &spec->claims[i], pod->ordinal, &key))
             continue;
-        (void)model_key_format(&key, text);
+        model_key_format(&key, text);
         buf_append(&pod->claim_keys, text, strlen(text) + 1);
     }
 }

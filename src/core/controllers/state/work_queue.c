@@ -108,7 +108,7 @@ bool tasks_take(const struct reconcile_context *ctx, char ret_key[static MODEL_K
         plan(tasks, task, now_boot_ms + (boot_ms_t)(rank > 0 ? rank : 1) * RANK_MS, true);
         return false;
     }
-    (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "%s", task->key);
+    snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "%s", task->key);
     task_free(tasks, task); /* The controller's writes may queue the object again. */
     return object != NULL;
 }

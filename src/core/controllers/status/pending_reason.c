@@ -49,7 +49,6 @@ struct decline_search {
 static bool find_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
 {
     struct decline_search *decline_search = context;
-    (void)until_boot_ms;
     if (decline->node != decline_search->node || decline->hold_ms == REFUSAL_HOLD_MS ||
         decline->object_generation != decline_search->workload->generation)
         return true;
@@ -80,8 +79,8 @@ bool why_not(const struct control *control, const struct control_view *view,
         return true;
     const struct wire_slot key = vacancy_decline_key(workload, slot->ordinal, spec->template_hash);
     struct bytes reason = why_declined(view, workload, &key, member->node);
-    (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
-                   (const char *)reason.data);
+    snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
+             (const char *)reason.data);
     return reason.size_bytes > 0 ||
            room_explain(control, view, workload, spec, slot->ordinal, member, ret_reason);
 }
@@ -107,7 +106,7 @@ static json_t *count_reasons(const struct control *control, const struct control
                 : "has not responded yet";
         const json_int_t count = json_integer_value(json_object_get(counts, reason));
         if (count > 0 || json_object_size(counts) < REASONS_MAX)
-            (void)json_object_set_new_nocheck(counts, reason, json_integer(count + 1));
+            json_object_set_new_nocheck(counts, reason, json_integer(count + 1));
     }
     affinity_fini(&affinity);
     return counts;
@@ -221,7 +220,7 @@ const char *why_node(const struct control *control, const struct control_view *v
         why_name_node(view, node, &why);
         buf_printf(&why, ": %s", json_object_iter_key(json_object_iter(counts)));
     }
-    (void)snprintf(text, text_bytes_max, "%s", buf_text(&why));
+    snprintf(text, text_bytes_max, "%s", buf_text(&why));
     return text;
 }
 
@@ -261,6 +260,6 @@ const char *control_why(const struct control *control, const struct control_view
         else if (!is_ready)
             describe_assignment(view, &best, &why);
     }
-    (void)snprintf(text, text_bytes_max, "%s", buf_text(&why));
+    snprintf(text, text_bytes_max, "%s", buf_text(&why));
     return text;
 }

@@ -48,7 +48,6 @@ static void count_pending_pod(void *context, uint32_t slot, uint64_t template_ha
 {
     struct revision_use *use = context;
     char hash[MODEL_REVISION_HASH_BYTES];
-    (void)slot;
     use->all += strcmp(model_revision_hash(use->workload, template_hash, hash), use->hash) == 0;
 }
 
@@ -85,7 +84,7 @@ bool revision_status(const struct control *control, const struct control_view *v
     json_auto_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
                                     use.ready, "availableReplicas", use.available,
                                     "observedGeneration", (json_int_t)object->generation);
-    (void)json_object_update(status, counts);
+    json_object_update(status, counts);
     return true;
 }
 

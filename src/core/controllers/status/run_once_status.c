@@ -72,5 +72,5 @@ void once_status(const struct control_view *view, const struct control_workload 
     if (known == NULL && !permit.is_deleted && once_is_abandoned(view, &permit))
         known = once_status_failed(view, permit.holder, STORE_REASON_NODE_LOST,
                                    "the node is no longer in the cluster");
-    (void)json_object_update(status, known);
+    json_object_update(status, known);
 }

@@ -35,7 +35,7 @@ static void add_pending(const struct control *control, const struct control_view
         if (!is_pending(&pod, &actions[i]) ||
             !controller_wants(workload->controller, workload_view->spec, i))
             continue;
-        (void)json_array_append_new(
+        json_array_append_new(
             pending,
             json_pack("{s:I, s:b, s:s}", "ordinal", node != 0 ? 0 : (json_int_t)i, "placed",
                       (int)pod.present, "reason",
@@ -43,7 +43,7 @@ static void add_pending(const struct control *control, const struct control_view
                                 : control_why(control, view, workload->uid, i, why, sizeof(why))));
     }
     if (json_array_size(pending) > 0)
-        (void)json_object_set(status, "pendingSlots", pending);
+        json_object_set(status, "pendingSlots", pending);
     mem_free(actions);
 }
 

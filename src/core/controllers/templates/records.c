@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -33,8 +34,8 @@ static struct key key_with(const struct control_workload *workload, const char *
     struct model_key owner = {.namespace_name = ""};
     struct key key;
     (void)model_key_parse(workload->key, &owner);
-    (void)snprintf(key.text, sizeof(key.text), PREFIX "%s/%s.%s", owner.namespace_name,
-                   model_uid_format(workload->uid, uid), parts);
+    TEXT_FORMAT(key.text, PREFIX "%s/%s.%s", owner.namespace_name,
+                model_uid_format(workload->uid, uid), parts);
     return key;
 }
 
@@ -42,8 +43,7 @@ static struct key key_with(const struct control_workload *workload, const char *
 static struct key key_of(const struct control_workload *workload, struct record_name name)
 {
     char parts[3 * PART_CHARS];
-    (void)snprintf(parts, sizeof(parts), HEX "." HEX "." HEX, name.template_hash, name.slot,
-                   name.id);
+    TEXT_FORMAT(parts, HEX "." HEX "." HEX, name.template_hash, name.slot, name.id);
     if (name.id == 0)
         parts[2 * PART_CHARS] = '\0';
     return key_with(workload, parts);
@@ -52,7 +52,7 @@ static struct key key_of(const struct control_workload *workload, struct record_
 static struct key failure_key(const struct control_workload *workload, uint64_t node)
 {
     char parts[sizeof(FAILURE) + PART_CHARS];
-    (void)snprintf(parts, sizeof(parts), FAILURE HEX, records_slot(workload, 0, node));
+    TEXT_FORMAT(parts, FAILURE HEX, records_slot(workload, 0, node));
     return key_with(workload, node != 0 ? parts : FAILURE);
 }
 
@@ -84,7 +84,7 @@ bool records_workload_of(const char *key, uint8_t ret_uid[static 16])
     char uid[MODEL_UID_TEXT_BYTES];
     if (!string_has_prefix(key, PREFIX))
         return false;
-    (void)snprintf(uid, sizeof(uid), "%.36s", strrchr(key, '/') + 1);
+    TEXT_FORMAT(uid, "%.36s", strrchr(key, '/') + 1);
     return model_uid_parse(uid, ret_uid);
 }
 
@@ -106,7 +106,7 @@ bool records_find(const struct store *store, const struct control_workload *work
         ret_record->workload = stored->version;
         ret_record->is_gated = strcmp(stored->spec->result, "Gated") == 0;
     }
-    (void)snprintf(ret_record->digest, sizeof(ret_record->digest), "%s", stored->spec->digest);
+    TEXT_COPY(ret_record->digest, stored->spec->digest);
     ret_record->has_pod = model_uid_parse(stored->spec->pod, ret_record->pod_uid);
     return true;
 }
@@ -140,7 +140,7 @@ static bool put(const struct reconcile_context *ctx, const struct control_worklo
     struct model_key owner;
     MEM_AUTO char *body = NULL;
     if (spec != NULL && model_key_parse(workload->key, &owner)) {
-        (void)json_object_set_new(
+        json_object_set_new(
             spec, "workload",
             json_sprintf("%s/%s", model_kind_info(owner.kind)->singular, owner.name));
         json_auto_t *json = json_pack(
@@ -171,12 +171,12 @@ bool records_write(const struct reconcile_context *ctx, const struct control_wor
                              : template.size_bytes > 0 ? "Mutated"
                                                        : "Unchanged");
     if (template.size_bytes > 0)
-        (void)json_object_set_new(
-            spec, "mutation", json_sprintf(HEX, hash64(template.data, template.size_bytes, 0) | 1));
+        json_object_set_new(spec, "mutation",
+                            json_sprintf(HEX, hash64(template.data, template.size_bytes, 0) | 1));
     if (record->digest[0] != '\0')
-        (void)json_object_set_new(spec, "digest", json_string(record->digest));
+        json_object_set_new(spec, "digest", json_string(record->digest));
     if (record->has_pod)
-        (void)json_object_set_new(spec, "pod", json_string(model_uid_format(record->pod_uid, uid)));
+        json_object_set_new(spec, "pod", json_string(model_uid_format(record->pod_uid, uid)));
     return put(ctx, workload, key_of(workload, record->name), spec, slice_parse(record->workload));
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/changes.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
@@ -26,15 +27,15 @@ static struct saved_key saved_key_with(const struct control_workload *workload, 
     struct model_key owner = {.namespace_name = ""};
     struct saved_key key;
     (void)model_key_parse(workload->key, &owner);
-    (void)snprintf(key.text, sizeof(key.text), SAVED_PREFIX "%s/%s%s", owner.namespace_name,
-                   model_uid_format(workload->uid, uid), suffix);
+    TEXT_FORMAT(key.text, SAVED_PREFIX "%s/%s%s", owner.namespace_name,
+                model_uid_format(workload->uid, uid), suffix);
     return key;
 }
 
 struct saved_key saved_template_key(const struct control_workload *workload, uint64_t template_hash)
 {
     char suffix[sizeof(SAVED_TEMPLATE) + 16];
-    (void)snprintf(suffix, sizeof(suffix), SAVED_TEMPLATE "%016" PRIx64, template_hash);
+    TEXT_FORMAT(suffix, SAVED_TEMPLATE "%016" PRIx64, template_hash);
     return saved_key_with(workload, suffix);
 }
 
@@ -50,7 +51,7 @@ bool control_template_owner(const char *key, uint8_t ret_uid[static 16])
     if (!string_has_prefix(key, SAVED_PREFIX))
         return records_workload_of(key, ret_uid);
     const char *name = strrchr(key, '/') + 1;
-    (void)snprintf(uid, sizeof(uid), "%.36s", name);
+    TEXT_FORMAT(uid, "%.36s", name);
     const char *suffix = name + strlen(uid);
     return string_has_prefix(suffix, SAVED_TEMPLATE) &&
            strlen(suffix) == strlen(SAVED_TEMPLATE) + 16 && model_uid_parse(uid, ret_uid);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/drivers.h"
 #include "claims/matching.h"
 #include "csi.h"
@@ -37,8 +38,7 @@ __attribute__((format(printf, 2, 3))) static bool hold_back(const struct attachi
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(work->attachment->obstacle, sizeof(work->attachment->obstacle), format,
-                    arguments);
+    vsnprintf(work->attachment->obstacle, sizeof(work->attachment->obstacle), format, arguments);
     va_end(arguments);
     return false;
 }
@@ -70,7 +70,7 @@ static bool create_attachment(const struct attaching *work, const struct attachm
     char key[MODEL_KEY_TEXT_BYTES_MAX], node[17];
     size_t size_bytes = 0;
     (void)model_attachment_key(work->volume, record->node_name, key);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
+    TEXT_FORMAT(node, "%016" PRIx64, record->node);
     json_auto_t *json = json_pack(
         "{s:s, s:s, s:{s:{s:s}, s:s}, s:{s:s, s:s, s:{s:s}}}", "apiVersion", kind->api_version,
         "kind", kind->name, "metadata", "annotations", MODEL_ANNOTATION_ATTACHED_NODE, node, "name",
@@ -402,8 +402,7 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
                    ? hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume)
                    : release_deleted(&work);
     work.needs_attacher = driver_requires_attachment(ctx->view->store, work.driver);
-    (void)snprintf(work.node_name, sizeof(work.node_name), "%.*s", (int)name.size_bytes,
-                   (const char *)name.data);
+    TEXT_FORMAT(work.node_name, "%.*s", (int)name.size_bytes, (const char *)name.data);
     (void)model_attachment_key(volume, work.node_name, work.key);
     const bool is_reviewed = review_pins(&work, has_pods);
     const bool is_done = attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)

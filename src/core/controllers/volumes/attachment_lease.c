@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "csi.h"
 #include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
@@ -21,7 +22,7 @@
 static const char *attachment_register(const struct attachment *attachment,
                                        char text[static MODEL_BINDING_REGISTER_BYTES])
 {
-    (void)snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume//csi:%s", attachment->id);
+    snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume//csi:%s", attachment->id);
     return text;
 }
 
@@ -35,8 +36,8 @@ static json_t *encode_record(const struct attachment *attachment,
     if (record->holder == 0 && model_key_parse(attachment->claim_key, &key))
         return json_pack("{s:s, s:s, s:s}", "namespace", key.namespace_name, "name", key.name,
                          "uid", model_uid_format(attachment->claim_uid, uid));
-    (void)snprintf(holder, sizeof(holder), "%016" PRIx64, record->holder);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
+    TEXT_FORMAT(holder, "%016" PRIx64, record->holder);
+    TEXT_FORMAT(node, "%016" PRIx64, record->node);
     return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b}", "holder", holder, "node", node, "nodeName",
                      record->node_name, "attachment", model_uid_format(record->uid, uid), "pinned",
                      (int)record->is_pinned, "detaching", (int)record->is_detaching);
@@ -49,7 +50,7 @@ static struct attachment_record decode_record(struct bytes value)
     (void)model_node_id_parse(stored->holder, SIZE_MAX, &record.holder);
     if (model_uid_parse(stored->attachment, record.uid))
         (void)model_node_id_parse(stored->node, SIZE_MAX, &record.node);
-    (void)snprintf(record.node_name, sizeof(record.node_name), "%s", stored->node_name);
+    TEXT_COPY(record.node_name, stored->node_name);
     record.is_pinned = stored->pinned;
     record.is_detaching = stored->detaching;
     return record;

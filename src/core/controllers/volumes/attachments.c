@@ -2,6 +2,7 @@
  * volume are stopped before its lease expires. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "claims/drivers.h"
 #include "claims/matching.h"
 #include "controllers/csi.h"
@@ -145,14 +146,13 @@ json_t *control_csi_volume(const struct control *control, const struct store *st
     model_volume_id(volume, id);
     const struct attachment *attachment = attachment_find(control, id);
     if (pv == NULL || attachment == NULL || !attachment->is_ready) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "%s",
-                        attachment != NULL && attachment->obstacle[0] != '\0'
-                            ? attachment->obstacle
-                            : "the volume is not attached to this node");
+        error_set(error, ERROR_UNAVAILABLE, "%s",
+                  attachment != NULL && attachment->obstacle[0] != '\0'
+                      ? attachment->obstacle
+                      : "the volume is not attached to this node");
         return NULL;
     }
-    (void)snprintf(name, sizeof(name), "%.*s", (int)node_name.size_bytes,
-                   (const char *)node_name.data);
+    TEXT_FORMAT(name, "%.*s", (int)node_name.size_bytes, (const char *)node_name.data);
     const struct store_object *object =
         store_object(store, model_attachment_key(volume, name, key));
     const uint64_t size_bytes = driver_pending_expansion(store, pvc);

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "candidates/candidates.h"
 #include "claims/constraints.h"
 #include "claims/duplicates.h"
@@ -333,8 +334,8 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     else
         model_binding_volume_name(pvc->uid, binding.volume);
     if (self != NULL)
-        (void)snprintf(binding.node_name, sizeof(binding.node_name), "%.*s",
-                       (int)self->record->name.size_bytes, (const char *)self->record->name.data);
+        TEXT_FORMAT(binding.node_name, "%.*s", (int)self->record->name.size_bytes,
+                    (const char *)self->record->name.data);
     return model_binding_encode(&binding);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/state_table.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
@@ -93,7 +94,7 @@ static void fail(const struct change_run *run)
 static void fail_with(const struct change_run *run, enum error_code code, const char *message)
 {
     run->change->error = ERROR_INIT;
-    (void)error_set(&run->change->error, code, "%s", message);
+    error_set(&run->change->error, code, "%s", message);
     fail(run);
 }
 
@@ -131,7 +132,7 @@ static void succeed(const struct change_run *run)
     if (change->client_request == 0)
         return;
     json_auto_t *json = model_binding_encode(&change->claim.binding);
-    (void)json_object_set_new(json, "copiedBytes", json_integer((json_int_t)change->copied_bytes));
+    json_object_set_new(json, "copiedBytes", json_integer((json_int_t)change->copied_bytes));
     MEM_AUTO char *text = model_dump_generated(json, &payload.size_bytes);
     payload.data = (const uint8_t *)text;
     if (published > 0 && model_binding_key(change->claim.key, change->claim.binding.claim_uid, key))
@@ -333,7 +334,7 @@ struct binding_change *binding_change_begin(struct control *control, const char 
     struct binding_change *change = MEM_NEW(struct binding_change);
     *change = (struct binding_change){
         .wanted = wanted, .owner_due_boot_ms = due_boot_ms, .error = ERROR_INIT};
-    (void)snprintf(change->claim.key, sizeof(change->claim.key), "%s", claim_key);
+    TEXT_COPY(change->claim.key, claim_key);
     TAILQ_INSERT_TAIL(&control->replication->changes, change, link);
     control->replication->changes_count++;
     control->replication->changes_due_boot_ms = 0;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "binding_changes.h"
 #include "claims/constraints.h"
 #include "claims/matching.h"
@@ -14,8 +15,8 @@ void binding_name_node(const struct control_view *view, uint64_t node,
                        char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1])
 {
     const struct bytes name = node_find(view, node).name;
-    (void)snprintf(ret_name, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)name.size_bytes,
-                   name.size_bytes > 0 ? (const char *)name.data : "");
+    snprintf(ret_name, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)name.size_bytes,
+             name.size_bytes > 0 ? (const char *)name.data : "");
 }
 
 void binding_set_node(const struct control_view *view, struct model_binding *binding, uint64_t node)
@@ -34,7 +35,7 @@ void binding_publish_node(const struct reconcile_context *ctx, const char *pvc_k
     const struct store_object *pv = pv_find_claimed(ctx->view->store, binding->volume, pvc_key);
     json_auto_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
     if (model_pv_set_node(json, binding->node_name)) {
-        (void)snprintf(text, sizeof(text), "%s", pv->key); /* A write invalidates objects. */
+        TEXT_COPY(text, pv->key); /* A write invalidates objects. */
         MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
         (void)ctx->output->write_object(
             ctx->output->context,
@@ -52,12 +53,11 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
     size_t size_bytes = 0;
     json_auto_t *json = model_binding_encode(binding);
     if (idle_id != 0)
-        (void)json_object_set_new(json, "idle", json_integer(idle_id));
+        json_object_set_new(json, "idle", json_integer(idle_id));
     /* Voters forget a value's age when they restart. A value with a move has no space for this. */
     if (binding->leased && binding->node == ctx->control->config.node && !binding->promoting &&
         binding->moving_to == 0)
-        (void)json_object_set_new(json, "renewed",
-                                  json_integer((json_int_t)ctx->view->now.wall_ms));
+        json_object_set_new(json, "renewed", json_integer((json_int_t)ctx->view->now.wall_ms));
     MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     *request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
                                         .is_write = write.sequence != SEQUENCE_READ,
@@ -93,7 +93,7 @@ void replication_on_response(struct control *control,
         if (response->kind != CONTROL_REGISTER_UNDECIDED)
             change->error = ERROR_INIT;
         else if (change->error.code == ERROR_NONE) /* An earlier write may still take effect. */
-            (void)error_set(&change->error, response->code, "%s", response->message);
+            error_set(&change->error, response->code, "%s", response->message);
         control->replication->changes_due_boot_ms = 0;
         return;
     }

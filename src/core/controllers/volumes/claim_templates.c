@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
@@ -103,8 +104,8 @@ static const char *format_pvc_mark(const struct claim_sync *claim_sync,
                                    char mark[static MARK_BYTES])
 {
     char set_uid[MODEL_UID_TEXT_BYTES], pvc_uid[MODEL_UID_TEXT_BYTES];
-    (void)snprintf(mark, MARK_BYTES, "%s/%s/%" PRIu64, model_uid_format(claim_sync->uid, set_uid),
-                   model_uid_format(pvc->uid, pvc_uid), generation);
+    snprintf(mark, MARK_BYTES, "%s/%s/%" PRIu64, model_uid_format(claim_sync->uid, set_uid),
+             model_uid_format(pvc->uid, pvc_uid), generation);
     return mark;
 }
 
@@ -166,14 +167,14 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     json_t *pvc = slice_parse(template->json), *metadata = slice_parse(template->metadata->json);
     json_t *labels = json_object();
     KUBE_FOREACH (label, template->metadata->labels)
-        (void)json_object_set_new(labels, label.key, json_string(label.value));
+        json_object_set_new(labels, label.key, json_string(label.value));
     KUBE_FOREACH (label, claim_sync->set->selector->match_labels)
-        (void)json_object_set_new(labels, label.key, json_string(label.value));
-    (void)json_object_del(metadata, "ownerReferences"); /* The template's are ignored. */
-    (void)json_object_set_new(metadata, "labels", labels);
-    (void)json_object_set_new(metadata, "name", json_string(key->name));
-    (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
-    (void)json_object_set_new(pvc, "metadata", metadata);
+        json_object_set_new(labels, label.key, json_string(label.value));
+    json_object_del(metadata, "ownerReferences"); /* The template's are ignored. */
+    json_object_set_new(metadata, "labels", labels);
+    json_object_set_new(metadata, "name", json_string(key->name));
+    json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
+    json_object_set_new(pvc, "metadata", metadata);
     const struct control_view *cluster = claim_sync->view->cluster;
     const char *class = model_claim_lacks_class(pvc) ? control_default_class(cluster->store) : NULL;
     if (class != NULL)
@@ -221,8 +222,8 @@ static enum replica_pod pod_of(const struct claim_sync *claim_sync, uint32_t ord
 {
     const struct workload_view *set = claim_sync->view->workload;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%s/%s/%s-%u", model_kind_pod.plural,
-                   claim_sync->spec.namespace_name, claim_sync->spec.name, ordinal);
+    TEXT_FORMAT(key, "%s/%s/%s-%u", model_kind_pod.plural, claim_sync->spec.namespace_name,
+                claim_sync->spec.name, ordinal);
     const struct store_object *pod = store_raw_object(claim_sync->view->store, key);
     if (set != NULL && ordinal < set->slots_count && set->slots[ordinal].count > 0)
         return REPLICA_POD_OWN;

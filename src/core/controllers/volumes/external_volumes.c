@@ -27,7 +27,7 @@ static bool read_claim_ref(const struct kube_persistent_volume *volume,
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                        volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name))
         return false;
-    (void)model_key_format(&key, ret_key);
+    model_key_format(&key, ret_key);
     return model_uid_parse(volume->spec->claim_ref->uid, ret_uid);
 }
 
@@ -90,20 +90,19 @@ void external_volumes_finish_expansion(const struct reconcile_context *ctx,
     json_auto_t *conditions = json_array();
     KUBE_FOREACH (condition, record->status->conditions)
         if (!is_resize_condition(condition->type))
-            (void)json_array_append_new(conditions, slice_parse(condition->json));
-    (void)json_object_set(body, "status", status);
-    (void)json_object_set(status, "conditions", conditions);
+            json_array_append_new(conditions, slice_parse(condition->json));
+    json_object_set(body, "status", status);
+    json_object_set(status, "conditions", conditions);
     if (json_array_size(conditions) == 0)
-        (void)json_object_del(status, "conditions");
-    (void)json_object_del(status, "allocatedResourceStatuses");
-    (void)json_object_set_new(
-        status, "capacity",
-        json_pack("{s:s}", "storage",
-                  model_quantity_format_whole(attachment->expanded_bytes, size)));
+        json_object_del(status, "conditions");
+    json_object_del(status, "allocatedResourceStatuses");
+    json_object_set_new(status, "capacity",
+                        json_pack("{s:s}", "storage",
+                                  model_quantity_format_whole(attachment->expanded_bytes, size)));
     /* The PVC's resourceVersion must rise (model/object/status_register.h). */
     const uint64_t after_ms =
         max_u64((uint64_t)record->after + 1, max_u64(stored->version.hlc, pvc->version.hlc) >> 16);
-    (void)json_object_set_new(body, "after", json_integer((json_int_t)after_ms));
-    (void)json_object_del(body, "written");
+    json_object_set_new(body, "after", json_integer((json_int_t)after_ms));
+    json_object_del(body, "written");
     object_submit_if_current(ctx, stored, body);
 }

@@ -95,27 +95,26 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
     const bool may_lose = !has_every_write(volume);
     char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];
     if (!volume->claim.binding.leased)
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the node of PVC %.63s holds no lease, for example because its agent was "
-                       "stopped, and the pod may still be running",
-                       name);
+        snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                 "the node of PVC %.63s holds no lease, for example because its agent was "
+                 "stopped, and the pod may still be running",
+                 name);
     else if (may_lose && defect != NULL)
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES, "the replica of PVC %.63s %s", name,
-                       defect);
+        snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES, "the replica of PVC %.63s %s", name, defect);
     else if (may_lose &&
              age_ms > (int64_t)group->failover_age_ms_max +
                           place_unwritable_ms(node_health(ctx->view, volume->claim.binding.node)))
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the replica of PVC %.63s was up to %s old when the volume's node failed, "
-                       "and " MODEL_VOLUME_FAILOVER_MAX_AGE " is %s",
-                       name, duration_format((uint64_t)age_ms + 999, age),
-                       duration_format(group->failover_age_ms_max, limit));
+        snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                 "the replica of PVC %.63s was up to %s old when the volume's node failed, "
+                 "and " MODEL_VOLUME_FAILOVER_MAX_AGE " is %s",
+                 name, duration_format((uint64_t)age_ms + 999, age),
+                 duration_format(group->failover_age_ms_max, limit));
     else if (may_lose && outage_boot_ms != 0 &&
              ctx->view->now.boot_ms < outage_boot_ms + group->outage_delay_ms)
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "other nodes were down too, so the node of PVC %.63s gets %s to return "
-                       "(" MODEL_VOLUME_FAILOVER_OUTAGE_DELAY ")",
-                       name, duration_format(group->outage_delay_ms, limit));
+        snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                 "other nodes were down too, so the node of PVC %.63s gets %s to return "
+                 "(" MODEL_VOLUME_FAILOVER_OUTAGE_DELAY ")",
+                 name, duration_format(group->outage_delay_ms, limit));
     else
         return false;
     return true;

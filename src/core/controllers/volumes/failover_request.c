@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "replication.h"
 #include "state/members.h"
 
@@ -18,7 +19,7 @@ static struct volume_group *find_group(struct control *control, const struct con
 {
     struct volume_group *group = group_find(control, view, claim_key);
     if (group == NULL)
-        (void)error_set(error, ERROR_CONFLICT, "the PVC has no volume that can be replicated");
+        error_set(error, ERROR_CONFLICT, "the PVC has no volume that can be replicated");
     return group;
 }
 
@@ -68,7 +69,7 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
         struct model_replica replica;
         if (volume->binding.node != choice->node &&
             group_replica(view->store, volume, choice->node, &replica))
-            (void)json_array_append_new(
+            json_array_append_new(
                 claims,
                 json_pack("{s:s, s:s, s:I, s:b, s:I, s:b, s:b}", "name", name_of(volume), "from",
                           volume->binding.node_name, "epoch", (json_int_t)volume->binding.epoch,
@@ -78,7 +79,7 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
                           !model_replica_source_is_current(replica.source, replica.epoch,
                                                            &volume->binding)));
     }
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, choice->node);
+    TEXT_FORMAT(id, "%016" PRIx64, choice->node);
     why_name_node(view, choice->node, &name);
     if (choice->newer_node != 0)
         why_name_node(view, choice->newer_node, &newer);
@@ -102,10 +103,9 @@ json_t *control_failover_plan(struct control *control, const struct control_view
     int result =
         check_orphans(view, group, error) < 0 ? -1 : check_nodes(view, group, choice.node, error);
     if (result == 0 && choice.node == 0)
-        (void)error_set(error, ERROR_CONFLICT,
-                        "%s a complete replica of %s; see `shoal volume list`",
-                        node != 0 ? "that node does not have" : "no node that is up has",
-                        group->count > 1 ? "each PVC that the pod mounts" : "the PVC");
+        error_set(error, ERROR_CONFLICT, "%s a complete replica of %s; see `shoal volume list`",
+                  node != 0 ? "that node does not have" : "no node that is up has",
+                  group->count > 1 ? "each PVC that the pod mounts" : "the PVC");
     else if (result == 0)
         plan = describe(view, group, &choice);
     group_free(group);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
@@ -94,16 +95,16 @@ static void add_volume(const struct control_view *view, struct volume_group *gro
     if (!volumes_binding(view, pvc, &binding) || binding.anywhere)
         return;
     if (!is_managed(view->store, &binding)) {
-        (void)snprintf(group->obstacle, sizeof(group->obstacle),
-                       "its pod also mounts claim \"%.100s\", a host directory that cannot be "
-                       "replicated",
-                       strrchr(pvc->key, '/') + 1);
+        TEXT_FORMAT(group->obstacle,
+                    "its pod also mounts claim \"%.100s\", a host directory that cannot be "
+                    "replicated",
+                    strrchr(pvc->key, '/') + 1);
     } else if (group->count == GROUP_VOLUMES_MAX) {
-        (void)snprintf(group->obstacle, sizeof(group->obstacle),
-                       "its pods mount more than %d claims together", GROUP_VOLUMES_MAX);
+        TEXT_FORMAT(group->obstacle, "its pods mount more than %d claims together",
+                    GROUP_VOLUMES_MAX);
     } else {
         struct group_volume *volume = &group->volumes[group->count++];
-        (void)snprintf(volume->key, sizeof(volume->key), "%s", pvc->key);
+        TEXT_COPY(volume->key, pvc->key);
         volume->binding = binding;
         add_settings(view->store, group, pvc);
     }

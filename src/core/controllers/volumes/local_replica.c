@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "model/object/key_namespace.h"
 #include "replication.h"
@@ -163,8 +164,8 @@ static void end_task(struct local_replica *replica, const struct error *error)
     }
     if (error == NULL && replica->task.verb == REPLICA_DROP && replica->is_full)
         return;
-    (void)snprintf(replica->error, sizeof(replica->error), "%.*s", (int)sizeof(replica->error) - 1,
-                   error != NULL ? error->message : "");
+    TEXT_FORMAT(replica->error, "%.*s", (int)sizeof(replica->error) - 1,
+                error != NULL ? error->message : "");
     utf8_repair(replica->error);
     replica->is_full = error != NULL && error->code == ERROR_NO_SPACE;
 }
@@ -177,7 +178,7 @@ void replica_take_report(struct control *control, const struct replica_report *r
     if (report->number != replica->task.number)
         return;
     if (binding->node == 0)
-        (void)snprintf(binding->volume, sizeof(binding->volume), "%s", report->volume);
+        TEXT_COPY(binding->volume, report->volume);
     replica->exists = report->exists;
     replica->is_damaged = report->exists && report->is_damaged;
     replica->data_digest = report->data_digest;
@@ -458,8 +459,8 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     }
     if (self == NULL)
         return;
-    (void)snprintf(shown.node_name, sizeof(shown.node_name), "%.*s",
-                   (int)self->record->name.size_bytes, (const char *)self->record->name.data);
+    TEXT_FORMAT(shown.node_name, "%.*s", (int)self->record->name.size_bytes,
+                (const char *)self->record->name.data);
     memcpy(shown.error, replica->error, sizeof(shown.error));
     memcpy(shown.withheld, volume->withheld, sizeof(shown.withheld));
     shown.orphan_revision = replica->orphan_revision;

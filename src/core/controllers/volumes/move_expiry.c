@@ -4,6 +4,7 @@
  * cannot undo a completed move. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "binding_changes.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
@@ -62,10 +63,10 @@ static bool report_expiry(const struct reconcile_context *ctx, struct move_expir
                       "the move of persistentvolumeclaim %s was interrupted; its data is on %s",
                       name, change->claim.binding.node_name);
     else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT)
-        (void)snprintf(expiry->problem, sizeof(expiry->problem),
-                       "the move of persistentvolumeclaim %.127s was interrupted; its pods wait "
-                       "until a majority of the voters is up (see `shoal lease list`)",
-                       name);
+        TEXT_FORMAT(expiry->problem,
+                    "the move of persistentvolumeclaim %.127s was interrupted; its pods wait "
+                    "until a majority of the voters is up (see `shoal lease list`)",
+                    name);
     binding_change_free(ctx->control, expiry->change);
     expiry->change = NULL;
     return code == ERROR_NONE;

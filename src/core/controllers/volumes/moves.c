@@ -8,7 +8,7 @@
 
 static enum binding_decision reject_move(struct error *error, const char *message)
 {
-    (void)error_set(error, ERROR_CONFLICT, "%s", message);
+    error_set(error, ERROR_CONFLICT, "%s", message);
     return DECISION_FAIL;
 }
 

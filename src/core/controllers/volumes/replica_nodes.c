@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "replication.h"
 #include "state/members.h"
 
@@ -178,26 +179,25 @@ static void explain(const struct survey *survey, struct model_replication *plan)
     if (plan->replicas == 0)
         return;
     if (plan->nodes_count < plan->replicas)
-        (void)snprintf(
+        snprintf(
             plan->problem, size_bytes,
             "only %zu of %u replicas have a node: add nodes that have enough disk space, are not "
             "cordoned, and have no taints that its pod does not tolerate",
             plan->nodes_count, plan->replicas);
     else if (group->obstacle[0] != '\0')
-        (void)snprintf(plan->problem, size_bytes, "it cannot fail over: %.200s", group->obstacle);
+        snprintf(plan->problem, size_bytes, "it cannot fail over: %.200s", group->obstacle);
     else if (group->fails_over && !plan->fails_over)
-        (void)snprintf(plan->problem, size_bytes,
-                       "automatic failover is off until the cluster has three lease voters");
+        snprintf(plan->problem, size_bytes,
+                 "automatic failover is off until the cluster has three lease voters");
     else if (plan->fails_over && group->failover_age_ms_max < group->interval_ms)
-        (void)snprintf(
-            plan->problem, size_bytes,
-            "automatic failover will often be withheld, because " MODEL_VOLUME_FAILOVER_MAX_AGE
-            " is shorter than the replication interval");
+        snprintf(plan->problem, size_bytes,
+                 "automatic failover will often be withheld, because " MODEL_VOLUME_FAILOVER_MAX_AGE
+                 " is shorter than the replication interval");
     else if (survey->candidates[0].tier == TIER_KEPT_UNFIT ||
              survey->candidates[0].tier == TIER_NEW_UNFIT)
-        (void)snprintf(plan->problem, size_bytes,
-                       "its pod cannot run on any node that could keep a replica; check the pod's "
-                       "node selector, tolerations and affinity");
+        snprintf(plan->problem, size_bytes,
+                 "its pod cannot run on any node that could keep a replica; check the pod's "
+                 "node selector, tolerations and affinity");
 }
 
 /* Publishes the plan, or deletes it once nothing is left of the volume's replication. Also deletes
@@ -213,7 +213,7 @@ static void publish(const struct reconcile_context *ctx, const struct group_volu
     STORE_OBJECTS_FOREACH (object, ctx->view->store, key) {
         has_replicas = true;
         if (MODEL_REPLICA_OF(object, &replica) && is_former_member(ctx->view, replica.node))
-            (void)snprintf(gone, sizeof(gone), "%s", object->key);
+            TEXT_COPY(gone, object->key);
     }
     if (gone[0] != '\0')
         (void)output->write_object(output->context, &(struct control_write){.key = gone});

@@ -268,7 +268,7 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
     if (workload->adopts_none || !adopts_into_slots(workload) ||
         !model_key_parse(workload->key, &key))
         return 0;
-    (void)model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
+    model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
     for (const struct control_workload *other = unfinished_from(control, prefix);
          other != NULL && string_has_prefix(other->key, prefix); other = unfinished_after(other)) {
         uint32_t ordinal;
@@ -350,7 +350,7 @@ static bool awaits_adoption(const struct reconcile_context *ctx, const struct co
     struct model_key key;
     if (parent == NULL || !model_key_parse(set->key, &key))
         return false;
-    (void)model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
+    model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
     for (const struct control_pod *pod = pods_first(ctx->control); pod != NULL;
          pod = pods_after(ctx->control, pod->uid)) {
         const struct store_object *object = store_object_by_uid(store, pod->workload->uid);

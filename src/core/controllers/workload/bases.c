@@ -111,7 +111,7 @@ static json_t *demands_of(const struct kube_pod_parts_spec *pod)
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
             for (size_t k = 0; k < sizeof(fields) / sizeof(fields[0]); k++)
-                (void)json_object_del(container, fields[k]);
+                json_object_del(container, fields[k]);
     }
     return spec;
 }

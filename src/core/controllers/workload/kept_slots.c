@@ -125,7 +125,7 @@ static json_t *adopted_pods_of(const struct reconcile_context *ctx,
             adopted_object(ctx->control, store, workload->key, workload->uid, owned->child);
         if (pod != NULL && model_key_kind(pod->key)->standalone &&
             adopted_pod_state(ctx->control, store, pod) == ADOPTED_POD_ACTIVE)
-            (void)json_array_append_new(keys, json_string(pod->key));
+            json_array_append_new(keys, json_string(pod->key));
     }
     return keys;
 }
@@ -337,7 +337,7 @@ struct slot_set *kept_slots_choose(const struct reconcile_context *ctx,
         if (i < kept_count && slots[i].adopted_key == NULL)
             slot_set_add(set, slots[i].ordinal);
         else if (i >= kept_count && slots[i].adopted_key != NULL)
-            (void)json_array_append_new(ret_deleted, json_string(slots[i].adopted_key));
+            json_array_append_new(ret_deleted, json_string(slots[i].adopted_key));
     mem_free(slots);
     return set;
 }

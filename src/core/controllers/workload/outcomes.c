@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controllers/finished.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
@@ -88,7 +89,7 @@ static void merge_object(struct merging *merging, const struct control_workload 
     const struct kube_job_progress *recorded = KUBE_OF(job_progress, object);
     run->progress.started_wall_ms = recorded->started_wall_ms;
     run->progress.ended_wall_ms = recorded->ended_wall_ms;
-    (void)snprintf(run->progress.result, sizeof(run->progress.result), "%s", recorded->result);
+    TEXT_COPY(run->progress.result, recorded->result);
     if (recorded->met->is_set) {
         run->progress.met_wall_ms = recorded->met->wall_ms;
         run->progress.met_rule = recorded->met->rule;

@@ -38,7 +38,7 @@ void quota_add_excess(json_t *amounts, const json_t *base, json_t *used)
     JSON_OBJECT_FOREACH (resource, amount, amounts) {
         const json_int_t before = quota_amount_of(used, resource),
                          excess = quota_excess_of(amounts, base, resource);
-        (void)json_object_set_new(
+        json_object_set_new(
             used, resource,
             json_integer(excess > INT64_MAX - before ? INT64_MAX : before + excess));
     }

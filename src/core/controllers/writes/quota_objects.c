@@ -15,7 +15,7 @@ void quota_each_object(const struct control *control, const struct store *store,
                        void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)model_key_prefix(info, namespace_name, prefix);
+    model_key_prefix(info, namespace_name, prefix);
     const bool may_skip = control->finished_count > 0 && model_kind_is_workload(info) &&
                           (info->runs_to_completion || info->standalone);
     if (!may_skip || control->changes_count > 0) { /* A new object may have no workload yet. */

@@ -7,6 +7,7 @@
 
 #include "admission/admission.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/admission/quota.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
@@ -69,8 +70,7 @@ static void note_autoscaler(struct tally *tally,
     buf_auto_t target = BUF_INIT;
     buf_printf(&target, "%s/%s", spec->scale_target_ref->kind, spec->scale_target_ref->name);
     if (spec->max_replicas > quota_amount_of(tally->scaled, buf_text(&target)))
-        (void)json_object_set_new(tally->scaled, buf_text(&target),
-                                  json_integer(spec->max_replicas));
+        json_object_set_new(tally->scaled, buf_text(&target), json_integer(spec->max_replicas));
 }
 
 /* Returns true if the Job fits the quota that is reserved for the CronJob `name`, and marks it as
@@ -86,7 +86,7 @@ static bool takes_room(const struct tally *tally, const struct model_kind_info *
         model_quota_pods(tally->info, job, 0) <= model_quota_pods(kind, owner, 0) &&
         json_equal(model_quota_pod_spec(tally->info, job), model_quota_pod_spec(kind, owner));
     if (fits)
-        (void)json_object_set_new(tally->running, name, json_true());
+        json_object_set_new(tally->running, name, json_true());
     return fits;
 }
 
@@ -158,7 +158,7 @@ static bool pvc_exists(const struct tally *tally, const char *name)
     struct model_key key;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, tally->namespace_name, name))
         return false;
-    (void)model_key_format(&key, text);
+    model_key_format(&key, text);
     return is_written(tally, text) || store_object(tally->view->store, text) != NULL;
 }
 
@@ -182,8 +182,8 @@ static void add_future_pvcs(struct tally *tally, const struct store_object *work
         uint64_t missing_count = 0;
         for (uint32_t member = 0; member < members_count && left > 0; member++, left--) {
             char name[MODEL_NAME_CHARS_MAX + 1];
-            (void)snprintf(name, sizeof(name), "%s-%s-%lld", template->metadata->name,
-                           strrchr(workload->key, '/') + 1, first + member);
+            TEXT_FORMAT(name, "%s-%s-%lld", template->metadata->name,
+                        strrchr(workload->key, '/') + 1, first + member);
             missing_count += !pvc_exists(tally, name);
         }
         if (missing_count > 0)
@@ -320,15 +320,15 @@ static void add_custom_objects(const struct tally *tally, const struct kube_reso
             continue;
         size_t count = custom_objects_count(tally->view->store, name, tally->namespace_name,
                                             tally->written != NULL ? tally->written->key : NULL);
-        (void)json_object_set_new(used, resource, json_integer(1000 * (json_int_t)count));
+        json_object_set_new(used, resource, json_integer(1000 * (json_int_t)count));
     }
 }
 
 static const char *gateways_prefix(const char *namespace_name,
                                    char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s/",
-                   model_gateway_kinds[MODEL_GATEWAY].key_prefix, namespace_name);
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s/", model_gateway_kinds[MODEL_GATEWAY].key_prefix,
+             namespace_name);
     return text;
 }
 
@@ -342,7 +342,7 @@ static void add_gateway(struct tally *tally, const struct store_object *gateway)
     for (size_t i = 0; i < tally->quotas.count; i++) {
         json_t *used = json_array_get(tally->used, i);
         if (model_pairs_get(&tally->quotas.items[i]->spec->hard, resource) != NULL)
-            (void)json_object_set_new(
+            json_object_set_new(
                 used, resource,
                 json_integer(json_integer_value(json_object_get(used, resource)) + 1000));
     }
@@ -367,7 +367,7 @@ static json_t *add_up(struct tally tally, const char *key, struct bytes body)
     tally.written = key != NULL ? &written : NULL;
     tally.used = json_array();
     for (size_t i = 0; i < tally.quotas.count; i++)
-        (void)json_array_append_new(tally.used, json_object());
+        json_array_append_new(tally.used, json_object());
     tally.scaled = json_object();
     tally.running = json_object();
     add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */

@@ -130,7 +130,7 @@ static char *canonicalize(const struct object_writer *writer, json_t *document,
         object_report(writer, error.message);
     if (body != NULL) {
         writer->ctx->control->run_bytes += *ret_size_bytes;
-        (void)model_key_format(&key, ret_key);
+        model_key_format(&key, ret_key);
     }
     json_decref(document);
     return body;
@@ -148,7 +148,7 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
     size_t size_bytes = 0;
     json_auto_t *patch = json_pack("{s:{s:[o]}}", "metadata", "ownerReferences",
                                    model_owner_reference(&writer->key, writer->uid));
-    (void)json_object_update_recursive(document, patch);
+    json_object_update_recursive(document, patch);
     MEM_AUTO char *body = canonicalize(writer, document, key, &size_bytes);
     if (body != NULL)
         put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
@@ -238,7 +238,7 @@ void progress_write(const struct reconcile_context *ctx, const struct control_wo
         json_t *document =
             json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "shoal.dev/v1", "kind",
                       "JobProgress", "metadata", "name", key.name, "namespace", key.namespace_name);
-        (void)json_object_update(document, fields);
+        json_object_update(document, fields);
         object_create_owned(ctx, owner, document);
     }
     json_decref(fields);

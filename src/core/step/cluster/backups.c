@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
@@ -54,8 +55,7 @@ static uint64_t subject_of(const struct store_object *pvc,
                            char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     uint64_t subject = core_backup_subject(pvc);
-    (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_VOLUME_PREFIX "%016" PRIx64,
-                   subject);
+    snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_VOLUME_PREFIX "%016" PRIx64, subject);
     return subject;
 }
 
@@ -78,7 +78,7 @@ bool core_backup_of_volume(const struct core *core, const struct store_object *p
                                        .is_excluded = !policy.backs_up};
     ret_backup->subject = subject_of(pvc, ret_backup->key);
     read_record(core, ret_backup);
-    (void)snprintf(ret_backup->record.claim, sizeof(ret_backup->record.claim), "%s", pvc->key);
+    TEXT_COPY(ret_backup->record.claim, pvc->key);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "cluster/cluster.h"
 #include "controllers.h"
 #include "members/members.h"
@@ -14,7 +15,7 @@
 static void warn_of_own_ban(struct core *core)
 {
     char key[sizeof(CORE_BAN_PREFIX) + 16];
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, core->node);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016" PRIx64, core->node);
     const struct store_object *ban = store_object(core->store, key);
     const char *reason = KUBE_OF(ban, ban)->reason;
     if (ban != NULL && ban_is_notice(ban) && reason[0] != '\0')

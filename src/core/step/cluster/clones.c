@@ -1,6 +1,7 @@
 /* Responds to identity checks and reports cloned disks (shoal/identity.h). */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "cluster/cluster.h"
 #include "members/members.h"
 #include "problems.h"
@@ -13,10 +14,10 @@
 static void report_copy(struct core *core, const struct address *address)
 {
     char text[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1], where[ADDRESS_TEXT_BYTES_MAX];
-    (void)snprintf(text, sizeof(text),
-                   "a copy of this node's disk tried to start at %s and was rejected. Shut that "
-                   "host down, or join it with a new, empty --data-dir",
-                   address_format(address, where));
+    TEXT_FORMAT(text,
+                "a copy of this node's disk tried to start at %s and was rejected. Shut that "
+                "host down, or join it with a new, empty --data-dir",
+                address_format(address, where));
     if (problems_set(core, "ClonedDisk", PROBLEM_WARNING, text))
         effects_warn(core->effects, "%s", text);
     core->clone_seen_boot_ms = core->now.boot_ms;

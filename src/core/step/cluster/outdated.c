@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster/cluster.h"
 #include "members/members.h"
 #include "problems.h"
@@ -51,7 +52,7 @@ static void send_notice(struct core *core, const struct outdated_agent *agent)
 {
     char key[sizeof(CORE_BAN_PREFIX) + 16];
     buf_auto_t reason = BUF_INIT, body = BUF_INIT, payload = BUF_INIT;
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, agent->node);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016" PRIx64, agent->node);
     explain(core, agent, false, &reason);
     buf_printf(&body,
                "{\"by\":\"the cluster\",\"name\":\"%s\",\"node\":\"%016" PRIx64
@@ -184,7 +185,7 @@ static bool delete_void_notice(struct core *core)
     struct store_change change;
     if (core->bans.void_notice == 0 || core->bootstrap.pending)
         return false;
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, core->bans.void_notice);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016" PRIx64, core->bans.void_notice);
     deletion_scope_set(core, NULL, &request);
     if (store_write(core->store, core->now, &request, &change, &ERROR_INIT) < 0)
         return false;

@@ -1,6 +1,7 @@
 /* Cluster-wide object limits. See capacity.h and proto/state.md 7. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
@@ -69,11 +70,11 @@ static void report_count(struct core *core)
     if (capacity->exceeded && member_find(core->members, capacity->smallest_node, &view) &&
         view.record != NULL) {
         struct bytes name = view.record->name;
-        (void)snprintf(message, sizeof(message),
-                       "node %.*s can hold %zu objects, and the cluster has more, so it may miss "
-                       "some; raise its --max-objects, or delete objects",
-                       name.size_bytes < 63 ? (int)name.size_bytes : 63, (const char *)name.data,
-                       capacity->objects_max);
+        TEXT_FORMAT(message,
+                    "node %.*s can hold %zu objects, and the cluster has more, so it may miss "
+                    "some; raise its --max-objects, or delete objects",
+                    name.size_bytes < 63 ? (int)name.size_bytes : 63, (const char *)name.data,
+                    capacity->objects_max);
     }
     problems_set(core, "ObjectLimitTooLow", PROBLEM_ERROR, message);
 }

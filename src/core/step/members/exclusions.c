@@ -61,7 +61,7 @@ static bool notice_is_void(const struct core *core, uint64_t node, const struct 
 
 const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES])
 {
-    (void)snprintf(ret_key, CORE_REMOVAL_KEY_BYTES, CORE_REMOVAL_PREFIX "%016" PRIx64, node);
+    snprintf(ret_key, CORE_REMOVAL_KEY_BYTES, CORE_REMOVAL_PREFIX "%016" PRIx64, node);
     return ret_key;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "members/members.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
@@ -165,6 +166,6 @@ bool relay_is_enabled(const struct core *core)
 const char *own_status_key(const struct core *core, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     char uid[17];
-    (void)snprintf(uid, sizeof(uid), "%016" PRIx64, core->node);
+    TEXT_FORMAT(uid, "%016" PRIx64, core->node);
     return model_status_key("", uid, text);
 }

@@ -23,9 +23,8 @@
 static const char *record_key(const struct wire_version *version,
                               char text[static CORE_QUARANTINE_KEY_BYTES])
 {
-    (void)snprintf(text, CORE_QUARANTINE_KEY_BYTES,
-                   CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, version->hlc,
-                   version->node);
+    snprintf(text, CORE_QUARANTINE_KEY_BYTES, CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
+             version->hlc, version->node);
     return text;
 }
 
@@ -47,7 +46,7 @@ static struct core_quarantine *add(struct quarantines *all, const char *key,
     MEM_GROW(all->items, all->count, all->capacity);
     struct core_quarantine *item = &all->items[all->count++];
     *item = (struct core_quarantine){.version = *version};
-    (void)model_key_format(&parsed, item->key);
+    model_key_format(&parsed, item->key);
     (void)record_key(version, item->record_key);
     return item;
 }

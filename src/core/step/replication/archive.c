@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/text.h"
 #include "problems.h"
 #include "records/records.h"
 #include "replication/replication.h"
@@ -122,12 +123,12 @@ static void report(struct core *core)
         return;
     core->archive.reported_count = count;
     if (count > 0)
-        (void)snprintf(message, sizeof(message),
-                       "%s%zu object%s deleted while this node was away and %s set aside; run "
-                       "`shoal admin set-aside list` on this node, then discard or restore %s",
-                       count == STORE_SET_ASIDE_MAX ? "at least " : "", count,
-                       count == 1 ? " was" : "s were", count == 1 ? "is" : "are",
-                       count == 1 ? "it" : "them");
+        TEXT_FORMAT(message,
+                    "%s%zu object%s deleted while this node was away and %s set aside; run "
+                    "`shoal admin set-aside list` on this node, then discard or restore %s",
+                    count == STORE_SET_ASIDE_MAX ? "at least " : "", count,
+                    count == 1 ? " was" : "s were", count == 1 ? "is" : "are",
+                    count == 1 ? "it" : "them");
     problems_set(core, "ObjectsSetAside", PROBLEM_WARNING, message);
 }
 

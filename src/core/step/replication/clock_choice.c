@@ -206,11 +206,11 @@ static void describe_skew(int64_t ahead_ms, char *text, size_t size_bytes)
     size_t i = 0;
     while (units[i].ms > 1 && llabs(ahead_ms) < 2 * units[i].ms)
         i++;
-    (void)snprintf(text, size_bytes,
-                   "the system clock is %lld %s %s the cluster's time, which Shoal uses instead; "
-                   "pods still see the system clock. Set the clock, or enable NTP",
-                   (llabs(ahead_ms) + units[i].ms / 2) / units[i].ms, units[i].name,
-                   ahead_ms > 0 ? "ahead of" : "behind");
+    snprintf(text, size_bytes,
+             "the system clock is %lld %s %s the cluster's time, which Shoal uses instead; "
+             "pods still see the system clock. Set the clock, or enable NTP",
+             (llabs(ahead_ms) + units[i].ms / 2) / units[i].ms, units[i].name,
+             ahead_ms > 0 ? "ahead of" : "behind");
 }
 
 static void report_skew(struct core *core)

@@ -301,13 +301,13 @@ static void give_up(struct core *core, const struct ack *ack)
     }
     struct tally tally = tally_of(core, ack);
     struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_TIMEOUT,
-                    "stored on %u of %u known members after %u.%u s, which is not enough for --ack "
-                    "%s (%s); the write is kept and will reach the other nodes, unless it loses to "
-                    "a concurrent one",
-                    tally.stored, tally.known, ack->timeout_ms / 1000, ack->timeout_ms % 1000 / 100,
-                    ack->level == CORE_ACK_ALL ? "all" : "majority",
-                    describe_shortfall(core, ack, &tally));
+    error_set(&error, ERROR_TIMEOUT,
+              "stored on %u of %u known members after %u.%u s, which is not enough for --ack "
+              "%s (%s); the write is kept and will reach the other nodes, unless it loses to "
+              "a concurrent one",
+              tally.stored, tally.known, ack->timeout_ms / 1000, ack->timeout_ms % 1000 / 100,
+              ack->level == CORE_ACK_ALL ? "all" : "majority",
+              describe_shortfall(core, ack, &tally));
     commits_reply(core, ack->request, error.code,
                   (struct bytes){ack->payload.data, ack->payload.size_bytes}, error.message);
 }

@@ -28,7 +28,7 @@ static void finish(struct core *core, struct commit *commit, const struct error 
 static void fail_to_store(struct core *core, struct commit *commit, struct error *error)
 {
     if (commit->announced_boot_ms != BOOT_MS_NEVER) {
-        (void)error_prefix(error, "the deletion may still take effect");
+        error_prefix(error, "the deletion may still take effect");
         error->code = ERROR_TIMEOUT;
     }
     finish(core, commit, error);
@@ -39,14 +39,13 @@ void commit_give_up(struct core *core, struct commit *commit)
     ASSERT(commit->phase < COMMIT_DECIDED);
     struct error error = ERROR_INIT;
     if (commit->stamps_count > 0)
-        (void)error_set(&error, ERROR_TIMEOUT,
-                        "the write of %s was not confirmed and may or may not have taken effect; "
-                        "read the object before you try again",
-                        commit->key);
+        error_set(&error, ERROR_TIMEOUT,
+                  "the write of %s was not confirmed and may or may not have taken effect; "
+                  "read the object before you try again",
+                  commit->key);
     else if (commit->request.verb != CORE_FETCH)
-        (void)error_set(&error, ERROR_UNAVAILABLE,
-                        "the nodes that decide writes of %s are not responding; try again",
-                        commit->key);
+        error_set(&error, ERROR_UNAVAILABLE,
+                  "the nodes that decide writes of %s are not responding; try again", commit->key);
     if (commit->phase == COMMIT_REPLICATING) {
         commit->decision = error;
         commit_enter(commit, COMMIT_DECIDED);
@@ -86,7 +85,7 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     commits_enter_trail(core, commit->key);
     if (store_accept(core->store, core->now, object, &change, &error) < 0) {
         if (holder != 0)
-            (void)error_prefix(&error, "another node has the write, but this node cannot store it");
+            error_prefix(&error, "another node has the write, but this node cannot store it");
         fail_to_store(core, commit, &error);
         return;
     }
@@ -375,10 +374,9 @@ static void after_verdict(struct core *core, struct commit *commit)
         commit_begin_handover(core, commit);
         return;
     case WIRE_COMMIT_VERDICT_NOT_STORED:
-        (void)error_set(
-            &error, ERROR_UNAVAILABLE,
-            "the node that decides writes of %s cannot store this one; see shoal status",
-            commit->key);
+        error_set(&error, ERROR_UNAVAILABLE,
+                  "the node that decides writes of %s cannot store this one; see shoal status",
+                  commit->key);
         fail_to_store(core, commit, &error);
         return;
     }
@@ -483,9 +481,9 @@ static void confirm(struct core *core, struct commit *commit)
         (commit->request.verb == CORE_DELETE &&
          (current == NULL || memcmp(current->uid, record->uid, sizeof(record->uid)) != 0));
     if (lost && !is_gone)
-        (void)error_set(&commit->decision,
-                        commit->request.verb == CORE_CREATE ? ERROR_EXISTS : ERROR_CONFLICT,
-                        CONFLICT_MESSAGE);
+        error_set(&commit->decision,
+                  commit->request.verb == CORE_CREATE ? ERROR_EXISTS : ERROR_CONFLICT,
+                  CONFLICT_MESSAGE);
     else if (is_in_doubt && !is_gone)
         commit_give_up(core, commit);
     acks_set_coordinator(core, commit->request.id, commit->list.nodes[0].node);

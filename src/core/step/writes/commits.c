@@ -281,7 +281,7 @@ static void reply_if_ready(struct core *core, struct commit *commit)
                                      : &commit->acknowledgment;
     if (!fails && commit->proposal.record.precedence == commit->base_precedence &&
         registers_roster(core->registers)->epoch != 0)
-        (void)snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
+        snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
     commit_enter(commit, COMMIT_FINISHED);
     effects_reply(core->effects, commit->request.id, result->code,
                   (struct bytes){commit->payload.data, fails ? 0 : commit->payload.size_bytes},
@@ -298,7 +298,7 @@ void commits_reply(struct core *core, uint64_t request, enum error_code code, st
     }
     commit->is_acknowledged = true;
     commit->acknowledgment.code = code;
-    (void)snprintf(commit->acknowledgment.message, ERROR_MESSAGE_BYTES_MAX, "%s", message);
+    snprintf(commit->acknowledgment.message, ERROR_MESSAGE_BYTES_MAX, "%s", message);
     buf_append(&commit->payload, payload.data, payload.size_bytes);
     reply_if_ready(core, commit);
 }
@@ -335,7 +335,7 @@ static void expire(struct core *core, struct commit *commit)
         commit_give_up(core, commit);
         return;
     }
-    (void)snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
+    snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
     commit_decide_locally(core, commit);
 }
 

@@ -125,7 +125,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
         return false;
     if (request->precondition_uid != NULL &&
         memcmp(request->precondition_uid, pod.pod_uid, sizeof(pod.pod_uid)) != 0) {
-        (void)error_set(
+        error_set(
             &error, ERROR_CONFLICT,
             "cannot evict the pod: its UID differs from the UID in the request's precondition");
         request_reply_error(core, request->id, &error);
@@ -141,9 +141,9 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
             return true;
         }
     } else if (!request->dry_run && !request_evict_awaited(core, &pod)) {
-        (void)error_set(&error, ERROR_UNAVAILABLE,
-                        "the pod's node is unreachable, and this node cannot record the deletion; "
-                        "see shoal status");
+        error_set(&error, ERROR_UNAVAILABLE,
+                  "the pod's node is unreachable, and this node cannot record the deletion; "
+                  "see shoal status");
         request_reply_error(core, request->id, &error);
         return true;
     }
@@ -171,8 +171,8 @@ bool request_queue_is_full(const struct core *core, const struct core_request *r
     bool needs_others = request->ack == CORE_ACK_MAJORITY || request->ack == CORE_ACK_ALL;
     if (core->replies_count < REPLIES_MAX && !(needs_others && acks_full(core)))
         return false;
-    (void)error_set(error, ERROR_LIMIT, "%d writes are already waiting for the disk; try again",
-                    REPLIES_MAX);
+    error_set(error, ERROR_LIMIT, "%d writes are already waiting for the disk; try again",
+              REPLIES_MAX);
     return true;
 }
 

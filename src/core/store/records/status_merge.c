@@ -99,7 +99,7 @@ enum store_verdict store_put_node_status(struct store *store, struct instant now
                                          const struct wire_node_status *status,
                                          enum store_origin origin, struct store_change *ret_change)
 {
-    (void)now; /* Statuses do not expire. */
+    /* Statuses do not expire. */
     if (wire_node_status_validate(status) != WIRE_OK)
         return incoming_invalid(store, WIRE_MESSAGE_NODE_STATUS, ret_change);
     struct incoming incoming = {.store = store,

@@ -74,8 +74,7 @@ static bool take_word(struct parser *parser, const char *word)
 static bool exceed(struct parser *parser, const char *verb, size_t limit, const char *unit)
 {
     parser->is_over_limit = true;
-    (void)error_set(parser->error, ERROR_LIMIT, "the document %s more than %zu %s", verb, limit,
-                    unit);
+    error_set(parser->error, ERROR_LIMIT, "the document %s more than %zu %s", verb, limit, unit);
     return false;
 }
 
@@ -213,7 +212,7 @@ static bool allow_duplicate(struct parser *parser, const struct place *place)
         format_place(place, &text);
         if (text.data != NULL)
             utf8_repair((char *)text.data);
-        (void)json_array_append_new(parser->duplicates, json_string(buf_text(&text)));
+        json_array_append_new(parser->duplicates, json_string(buf_text(&text)));
     }
     return parser->allows_duplicates;
 }
@@ -354,8 +353,8 @@ static json_t *parse(struct parser parser, struct bytes text, struct error *erro
         return json;
     json_decref(json);
     if (!parser.is_over_limit)
-        (void)error_set(error, ERROR_INVALID, "invalid JSON: unexpected %s after %td bytes",
-                        parser.at == parser.end ? "end" : "input", parser.at - begin);
+        error_set(error, ERROR_INVALID, "invalid JSON: unexpected %s after %td bytes",
+                  parser.at == parser.end ? "end" : "input", parser.at - begin);
     return NULL;
 }
 

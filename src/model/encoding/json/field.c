@@ -67,5 +67,5 @@ void field_set_time(json_t *object, const char *key, uint64_t wall_ms)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (wall_ms > 0)
-        (void)json_object_set_new(object, key, json_string(timestamp_format(wall_ms, text)));
+        json_object_set_new(object, key, json_string(timestamp_format(wall_ms, text)));
 }

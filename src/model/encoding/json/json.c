@@ -80,7 +80,7 @@ json_t *model_json_copy(const json_t *original)
         for (size_t i = 0, count = json_array_size(json); i < count; i++) {
             const json_t *item = json_array_get(json, i);
             if (json_is_object(item) || json_is_array(item))
-                (void)json_array_set_new(array, i, model_json_copy(item));
+                json_array_set_new(array, i, model_json_copy(item));
         }
         return array;
     }

@@ -24,22 +24,22 @@ static void add_elements(const struct jsonpath_step *step, json_t *value, json_t
     int64_t from = step->from < 0 ? step->from + size : step->from;
     int64_t to = step->to < 0 ? step->to + size : step->to;
     for (int64_t i = from; i >= 0 && i < to && i < size; i += step->by)
-        (void)json_array_append(found, json_array_get(value, (size_t)i));
+        json_array_append(found, json_array_get(value, (size_t)i));
 }
 
 static void add_all(json_t *value, json_t *found)
 {
     JSON_OBJECT_FOREACH (key, item, value)
-        (void)json_array_append(found, item);
+        json_array_append(found, item);
     if (json_is_array(value))
-        (void)json_array_extend(found, value);
+        json_array_extend(found, value);
 }
 
 /* Adds `value` and all its descendants. Recursion is bounded by jansson's limit of 2048 levels. */
 static void add_descendants(json_t *value, json_t *found)
 {
     json_auto_t *children = json_array();
-    (void)json_array_append(found, value);
+    json_array_append(found, value);
     add_all(value, children);
     JSON_ARRAY_FOREACH (item, children)
         add_descendants(item, found);
@@ -89,7 +89,7 @@ static void add_filtered(const struct jsonpath_filter *filter, struct search *se
         json_auto_t *right =
             filter->comparison[0] != '\0' ? operand_value(&filter->right, search, item) : NULL;
         if (holds(filter->comparison, left, right))
-            (void)json_array_append(found, item);
+            json_array_append(found, item);
     }
 }
 
@@ -101,7 +101,7 @@ static void apply(const struct jsonpath_step *step, struct search *search, json_
     case STEP_FIELD:
         field = json_object_get(value, step->name);
         if (field != NULL)
-            (void)json_array_append(found, field);
+            json_array_append(found, field);
         break;
     case STEP_ELEMENTS:
         add_elements(step, value, found);

@@ -290,14 +290,14 @@ static int read_scalar(struct reading *reading, const struct protobuf_field *fie
 {
     if (field->form == PROTOBUF_OMITEMPTY && field->type <= PROTOBUF_INT64 && record->value == 0 &&
         record->bytes.size_bytes == 0) {
-        (void)json_object_del(object, field->name);
+        json_object_del(object, field->name);
         return 0;
     }
     json_t *value = read_value(reading, field, record);
     if (value == NULL)
         return -1;
     if (json_is_null(value) || (field->form == PROTOBUF_OMITEMPTY && is_zero(value))) {
-        (void)json_object_del(object, field->name);
+        json_object_del(object, field->name);
         json_decref(value);
     } else {
         model_json_put(object, field->name, value);

@@ -50,7 +50,7 @@ static void note_duplicate(struct model_composer *composer, const struct model_p
     if (json_array_size(composer->duplicates) == MODEL_DUPLICATES_MAX)
         return;
     model_path_format(path, &text);
-    (void)json_array_append_new(composer->duplicates, json_string(buf_text(&text)));
+    json_array_append_new(composer->duplicates, json_string(buf_text(&text)));
 }
 
 static void replace_position(struct model_composer *composer, const struct mapping *mapping,

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "decode/template.h"
 #include "failure_policy.h"
 #include "kinds/common.h"
@@ -122,7 +123,7 @@ static void put_defaults(json_t *spec)
                   "backoffLimit", (json_int_t)(counts_per_index ? MODEL_SECONDS_MAX : 6)));
     if (json_object_get(spec, "parallelism") == NULL)
         model_json_put(defaults, "completions", json_integer(1));
-    (void)json_object_update_missing(spec, defaults);
+    json_object_update_missing(spec, defaults);
 }
 
 void model_check_job(struct model_checker *checker, json_t *object, const struct model_path *path)
@@ -162,7 +163,7 @@ static void check_managed_by(struct model_checker *checker, const char *name,
     const size_t domain_bytes = strcspn(name, "/");
     const char *rest = name + domain_bytes;
     const bool is_valid = strlen(rest) > 1 && rest[strspn(rest, path_chars)] == '\0';
-    (void)snprintf(domain, sizeof(domain), "%.*s", (int)domain_bytes, name);
+    TEXT_FORMAT(domain, "%.*s", (int)domain_bytes, name);
     if (!is_valid || !model_format_fits(MODEL_FORMAT_SUBDOMAIN, domain))
         model_check_report(checker, path,
                            name[0] == '\0' ? MODEL_REASON_REQUIRED : MODEL_REASON_INVALID,
@@ -213,9 +214,9 @@ static json_t *without_directives(const json_t *job)
     json_t *copy = model_json_require(json_deep_copy(job));
     json_t *template = field_at(copy, "spec.template");
     for (size_t i = 0; i < MODEL_COUNT(directives); i++)
-        (void)json_object_del(field_at(template, directives[i].parent), directives[i].name);
+        json_object_del(field_at(template, directives[i].parent), directives[i].name);
     if (json_object_size(field_at(template, "spec.affinity")) == 0)
-        (void)json_object_del(json_object_get(template, "spec"), "affinity");
+        json_object_del(json_object_get(template, "spec"), "affinity");
     return copy;
 }
 
@@ -264,7 +265,7 @@ static void add_variable(json_t *containers, const char *name, const char *text)
     JSON_ARRAY_FOREACH (container, containers) {
         json_t *env = model_json_ensure(container, "env", json_array);
         if (field_find(env, "name", name) == NULL)
-            (void)json_array_insert_new(
+            json_array_insert_new(
                 env, 0, model_json_require(json_pack("{ssss}", "name", name, "value", text)));
     }
 }
@@ -276,9 +277,8 @@ static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
 {
     const char *name = field_text(object, "metadata.name");
     char size[24], master[2 * MODEL_NAMESPACE_CHARS_MAX + 8];
-    (void)snprintf(size, sizeof(size), "%lld",
-                   (long long)field_number(object, "spec.completions", 1));
-    (void)snprintf(master, sizeof(master), "%s-0.%s", name, field_text(pod_spec, "subdomain"));
+    TEXT_FORMAT(size, "%lld", (long long)field_number(object, "spec.completions", 1));
+    TEXT_FORMAT(master, "%s-0.%s", name, field_text(pod_spec, "subdomain"));
     const char *const variables[][2] = {
         {"PET_MASTER_PORT", MASTER_PORT},
         {"PET_MASTER_ADDR", master},
@@ -303,8 +303,8 @@ static void individualize(const json_t *object, const struct model_pod_identity 
     char index[12], hostname[MODEL_NAMESPACE_CHARS_MAX + sizeof(index) + 1];
     if (!is_indexed(object))
         return;
-    (void)snprintf(index, sizeof(index), "%u", place->ordinal);
-    (void)snprintf(hostname, sizeof(hostname), "%s-%s", field_text(object, "metadata.name"), index);
+    TEXT_FORMAT(index, "%u", place->ordinal);
+    TEXT_FORMAT(hostname, "%s-%s", field_text(object, "metadata.name"), index);
     model_json_put(json_object_get(metadata, "labels"), INDEX_NAME, json_string(index));
     model_json_put(json_object_get(metadata, "annotations"), INDEX_NAME, json_string(index));
     if (json_object_get(pod_spec, "hostname") == NULL &&

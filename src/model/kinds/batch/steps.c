@@ -206,9 +206,7 @@ static void check_text(void *context, json_t *text, const struct model_path *pat
 
 static void clear_text(void *context, json_t *text, const struct model_path *path)
 {
-    (void)context;
-    (void)path;
-    (void)json_string_set(text, "");
+    json_string_set(text, "");
 }
 
 /* Returns true if the template has a $(...) reference in a field that does not support

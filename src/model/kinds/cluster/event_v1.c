@@ -26,7 +26,7 @@ static void rename_field(json_t *event, const char *from, const char *to)
     if (value == NULL)
         return;
     model_json_put(event, to, json_incref(value));
-    (void)json_object_del(event, from);
+    json_object_del(event, from);
 }
 
 static void to_current(json_t *event)
@@ -43,7 +43,7 @@ static void from_current(json_t *event)
         rename_field(event, renamed[i].core, renamed[i].v1);
     for (size_t i = 0; i < MODEL_COUNT(omitted_if_empty); i++)
         if (field_text(event, omitted_if_empty[i])[0] == '\0')
-            (void)json_object_del(event, omitted_if_empty[i]);
+            json_object_del(event, omitted_if_empty[i]);
     model_json_put(event, "apiVersion", json_string(API_VERSION));
 }
 

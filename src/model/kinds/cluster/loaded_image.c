@@ -5,14 +5,14 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/pipeline/pipeline.h"
 
 void model_loaded_image_key(const char *name, struct model_key *ret_key)
 {
     *ret_key = (struct model_key){.kind = MODEL_KIND_LOADEDIMAGE};
-    (void)snprintf(ret_key->name, sizeof(ret_key->name), "%016llx",
-                   (unsigned long long)hash64(name, strlen(name), 0));
+    TEXT_FORMAT(ret_key->name, "%016llx", (unsigned long long)hash64(name, strlen(name), 0));
 }
 
 static const struct model_column columns[] = {

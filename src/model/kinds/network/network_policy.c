@@ -67,14 +67,12 @@ void model_check_network_policy_port(struct model_checker *checker, json_t *obje
 void model_check_network_policy_spec(struct model_checker *checker, json_t *object,
                                      const struct model_path *path)
 {
-    (void)checker;
-    (void)path;
     if (json_array_size(json_object_get(object, "policyTypes")) > 0)
         return;
     json_t *given = json_pack("[s]", types[0]);
     if (json_array_size(json_object_get(object, "egress")) > 0)
-        (void)json_array_append_new(given, json_string(types[1]));
-    (void)json_object_set_new(object, "policyTypes", given);
+        json_array_append_new(given, json_string(types[1]));
+    json_object_set_new(object, "policyTypes", given);
 }
 
 static void fill_selector(const json_t *object, struct model_cell *cell)

@@ -29,8 +29,6 @@ void model_check_service_port(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
     const json_t *port = json_object_get(object, "port");
-    (void)checker;
-    (void)path;
     if (json_object_get(object, "targetPort") == NULL && json_is_integer(port))
         model_json_put(object, "targetPort", json_integer(json_integer_value(port)));
 }
@@ -136,8 +134,8 @@ static void check_families(struct model_checker *checker, json_t *spec,
         model_check_report(checker, MODEL_PATH_KEY(path, "clusterIPs"), MODEL_REASON_INVALID,
                            "the first item must equal clusterIP");
     /* The API restores clusterIPs when the Service is read. */
-    (void)json_object_del(spec, "clusterIPs");
-    (void)json_object_del(spec, "ipFamilies");
+    json_object_del(spec, "clusterIPs");
+    json_object_del(spec, "ipFamilies");
 }
 
 void model_check_service_spec(struct model_checker *checker, json_t *object,

@@ -91,8 +91,8 @@ static size_t normalize_data(json_t *object)
         size_bytes += plain.size_bytes;
         model_json_put(normalized, key, json_string(buf_text(&text)));
     }
-    (void)json_object_del(object, "stringData");
-    (void)json_object_del(object, "data");
+    json_object_del(object, "stringData");
+    json_object_del(object, "data");
     if (json_object_size(normalized) > 0)
         model_json_put(object, "data", normalized);
     else

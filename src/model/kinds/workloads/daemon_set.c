@@ -59,7 +59,6 @@ void model_check_daemon_set_update_strategy(struct model_checker *checker, json_
                                             const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    (void)checker, (void)path;
     if ((type == NULL || strcmp(type, "RollingUpdate") == 0) &&
         json_object_get(object, "rollingUpdate") == NULL)
         model_json_put(object, "rollingUpdate",
@@ -137,11 +136,10 @@ static void individualize(const json_t *object, const struct model_pod_identity 
                           json_t *metadata, json_t *pod_spec)
 {
     bool host_network = field_true(pod_spec, "hostNetwork");
-    (void)object, (void)place, (void)metadata;
     json_t *tolerations = model_json_ensure(pod_spec, "tolerations", json_array);
     for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
         if (host_network || !automatic[i].host_network)
-            (void)json_array_append_new(
+            json_array_append_new(
                 tolerations, model_json_require(json_pack(
                                  "{s:s, s:s, s:s}", "key", automatic[i].key, "operator", "Exists",
                                  "effect", kube_taint_effect_names[automatic[i].effect])));

@@ -26,10 +26,9 @@ void model_check_deployment(struct model_checker *checker, json_t *object,
 {
     json_t *metadata = json_object_get(object, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
-    (void)checker, (void)path;
     if (annotations != NULL && json_object_del(annotations, MODEL_ANNOTATION_REVISION) == 0 &&
         json_object_size(annotations) == 0)
-        (void)json_object_del(metadata, "annotations");
+        json_object_del(metadata, "annotations");
 }
 
 void model_check_deployment_strategy(struct model_checker *checker, json_t *object,

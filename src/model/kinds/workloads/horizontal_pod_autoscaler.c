@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "kinds/removed_versions.h"
 #include "model/decode/workload.h"
@@ -142,7 +143,6 @@ void model_check_hpa_scaling_rules(struct model_checker *checker, json_t *object
                                    const struct model_path *path)
 {
     const json_t *given = model_check_raw_field(checker, "policies");
-    (void)object;
     if (json_is_array(given) && json_array_size(given) == 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "policies"), MODEL_REASON_REQUIRED,
                            "must have at least one policy; omit it for the defaults, or set "
@@ -173,25 +173,25 @@ static void to_current(json_t *object)
     json_t *spec = json_object_get(object, "spec");
     json_t *annotations = field_at(object, "metadata.annotations");
     json_t *percent = json_object_get(spec, "targetCPUUtilizationPercentage");
-    (void)json_object_set_new(object, "apiVersion", json_string("autoscaling/v2"));
+    json_object_set_new(object, "apiVersion", json_string("autoscaling/v2"));
     for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
         char key[64];
-        (void)snprintf(key, sizeof(key), "%s%s", KEPT_PREFIX, kept[i]);
+        TEXT_FORMAT(key, "%s%s", KEPT_PREFIX, kept[i]);
         const char *text = json_string_value(json_object_get(annotations, key));
         json_t *value = text != NULL ? model_json_parse(text, MODEL_OBJECT_VALUES_MAX) : NULL;
         if (value != NULL)
-            (void)json_object_set_new(spec, kept[i], value);
-        (void)json_object_del(annotations, key);
+            json_object_set_new(spec, kept[i], value);
+        json_object_del(annotations, key);
     }
     if (percent == NULL)
         return;
     json_t *metrics = json_object_get(spec, "metrics");
     if (!json_is_array(metrics)) {
-        (void)json_object_set_new(spec, "metrics", json_array());
+        json_object_set_new(spec, "metrics", json_array());
         metrics = json_object_get(spec, "metrics");
     }
-    (void)json_array_insert_new(metrics, 0, cpu_metric(percent));
-    (void)json_object_del(spec, "targetCPUUtilizationPercentage");
+    json_array_insert_new(metrics, 0, cpu_metric(percent));
+    json_object_del(spec, "targetCPUUtilizationPercentage");
 }
 
 static void keep(json_t *object, const char *name, const json_t *value)
@@ -202,10 +202,10 @@ static void keep(json_t *object, const char *name, const json_t *value)
     if (json_object_size(value) == 0 && json_array_size(value) == 0)
         return;
     if (json_object_get(metadata, "annotations") == NULL)
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)snprintf(key, sizeof(key), "%s%s", KEPT_PREFIX, name);
+        json_object_set_new(metadata, "annotations", json_object());
+    TEXT_FORMAT(key, "%s%s", KEPT_PREFIX, name);
     MEM_AUTO char *text = model_json_dump(value, &size_bytes);
-    (void)json_object_set_new(json_object_get(metadata, "annotations"), key, json_string(text));
+    json_object_set_new(json_object_get(metadata, "annotations"), key, json_string(text));
 }
 
 static void from_current(json_t *object)
@@ -213,25 +213,25 @@ static void from_current(json_t *object)
     json_t *spec = json_object_get(object, "spec"), *status = json_object_get(object, "status");
     json_t *metrics = json_object_get(spec, "metrics");
     const json_t *current = json_object_get(status, "currentMetrics");
-    (void)json_object_set_new(object, "apiVersion", json_string("autoscaling/v1"));
+    json_object_set_new(object, "apiVersion", json_string("autoscaling/v1"));
     for (size_t i = 0; i < json_array_size(metrics); i++) {
         const json_t *metric = json_array_get(metrics, i);
         json_t *used = field_at(json_array_get(current, i), "resource.current.averageUtilization");
         if (!is_cpu_metric(metric))
             continue;
-        (void)json_object_set(spec, "targetCPUUtilizationPercentage",
-                              field_at(metric, "resource.target.averageUtilization"));
+        json_object_set(spec, "targetCPUUtilizationPercentage",
+                        field_at(metric, "resource.target.averageUtilization"));
         if (used != NULL)
-            (void)json_object_set(status, "currentCPUUtilizationPercentage", used);
-        (void)json_array_remove(metrics, i);
+            json_object_set(status, "currentCPUUtilizationPercentage", used);
+        json_array_remove(metrics, i);
         break;
     }
     for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
         keep(object, kept[i], json_object_get(spec, kept[i]));
-        (void)json_object_del(spec, kept[i]);
+        json_object_del(spec, kept[i]);
     }
-    (void)json_object_del(status, "currentMetrics");
-    (void)json_object_del(status, "conditions");
+    json_object_del(status, "currentMetrics");
+    json_object_del(status, "conditions");
 }
 
 /* ---- Schema */

@@ -63,7 +63,6 @@ void model_check_replication_controller(struct model_checker *checker, json_t *o
 {
     json_t *metadata = json_object_get(object, "metadata");
     const json_t *labels = field_at(object, "spec.template.metadata.labels");
-    (void)checker, (void)path;
     if (labels != NULL && json_object_get(metadata, "labels") == NULL)
         model_json_put(metadata, "labels", json_deep_copy(labels));
 }

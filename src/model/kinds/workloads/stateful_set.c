@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "decode/template.h"
 #include "kinds/common.h"
 #include "pod/pvc_templates.h"
@@ -47,9 +48,8 @@ static void check_claim_name(struct model_checker *checker, const char *name, si
                              const struct model_path *path)
 {
     char volume[64], claim[96];
-    (void)snprintf(volume, sizeof(volume), "template.spec.volumes[%zu].name", index);
-    (void)snprintf(claim, sizeof(claim),
-                   "template.spec.volumes[%zu].persistentVolumeClaim.claimName", index);
+    TEXT_FORMAT(volume, "template.spec.volumes[%zu].name", index);
+    TEXT_FORMAT(claim, "template.spec.volumes[%zu].persistentVolumeClaim.claimName", index);
     if (name[0] == '\0')
         model_check_report_as(
             checker,
@@ -156,7 +156,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
     const char *service = field_text(object, "spec.serviceName");
     json_t *labels = json_object_get(metadata, "labels");
     char index[12];
-    (void)snprintf(index, sizeof(index), "%u", place->ordinal);
+    TEXT_FORMAT(index, "%u", place->ordinal);
     model_json_put(labels, LABEL_NAME, json_string(place->name));
     model_json_put(labels, LABEL_INDEX, json_string(index));
     model_json_put(pod_spec, "hostname", json_string(place->name));

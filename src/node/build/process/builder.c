@@ -38,7 +38,7 @@ static int resolve(void *context, const char *image, char ret_digest[static IMAG
     }
     if (reply == NULL)
         return error_prefix(error, "%s", image);
-    (void)snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s", field_text(reply, "digest"));
+    snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s", field_text(reply, "digest"));
     json_decref(reply);
     return 0;
 }
@@ -54,7 +54,6 @@ static int call_agent(json_t *message, struct error *error)
 static int use_layer(void *context, const char *directory, struct error *error)
 {
     char hex[64 + 1];
-    (void)context;
     /* The directory of an image without layers has no digest. */
     if (!in_user_namespace() ||
         sscanf(directory, SANDBOX_DATA_DIR "/images/layers/%64[0-9a-f]", hex) != 1 ||
@@ -65,7 +64,6 @@ static int use_layer(void *context, const char *directory, struct error *error)
 
 static int load(void *context, struct error *error)
 {
-    (void)context;
     return call_agent(json_pack("{s:b}", "load", 1), error);
 }
 
@@ -95,13 +93,12 @@ static json_t *read_request(struct error *error)
         has_only_strings(json_object_get(request, "secrets")))
         return request;
     json_decref(request);
-    (void)error_set(error, ERROR_INVALID, "the build request is malformed or too large");
+    error_set(error, ERROR_INVALID, "the build request is malformed or too large");
     return NULL;
 }
 
 static void warn(void *user, const char *text)
 {
-    (void)user;
     (void)dprintf(STDOUT_FILENO, "build context: %s\n", text);
 }
 
@@ -122,7 +119,7 @@ static void choose_proxies(json_t *arguments, const json_t *setup)
     JSON_OBJECT_FOREACH (name, value, arguments)
         has_proxy = has_proxy || scope_is_proxy(name);
     if (!has_proxy)
-        (void)json_object_update(arguments, json_object_get(setup, "proxies"));
+        json_object_update(arguments, json_object_get(setup, "proxies"));
     JSON_OBJECT_FOREACH (name, value, arguments)
         if (scope_is_proxy(name))
             (void)setenv(name, json_text(value), 1);
@@ -190,7 +187,7 @@ int builder_main(void)
 {
     struct error error = ERROR_INIT, why_root = ERROR_INIT;
     json_auto_t *request = NULL;
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     json_auto_t *setup = builder_receive(BUILDER_FD_CONTROL, &error);
     /* Nothing from the client is read before the process is confined. */
     bool built = setup != NULL && builder_sandbox_enter(setup, &why_root, &error) == 0;

@@ -37,7 +37,7 @@ json_t *builder_receive(int fd, struct error *error)
     while ((size_bytes = recv(fd, text, sizeof(text), 0)) < 0 && errno == EINTR)
         ;
     if (size_bytes <= 0) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "the agent or its builder has exited");
+        error_set(error, ERROR_UNAVAILABLE, "the agent or its builder has exited");
         error->errnum = EPIPE;
         return NULL;
     }
@@ -46,9 +46,9 @@ json_t *builder_receive(int fd, struct error *error)
     if (json_is_object(message) && failure == NULL)
         return message;
     json_int_t code = json_integer_value(json_object_get(message, "code"));
-    (void)error_set(
-        error, code > ERROR_NONE && code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_INVALID,
-        "%s", failure != NULL ? json_text(failure) : "an image name is not valid");
+    error_set(error,
+              code > ERROR_NONE && code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_INVALID,
+              "%s", failure != NULL ? json_text(failure) : "an image name is not valid");
     json_decref(message);
     return NULL;
 }

@@ -18,6 +18,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
@@ -43,7 +44,7 @@ static _Noreturn void supervise(pid_t child, const sigset_t *signals)
     while (waitpid(child, &status, WNOHANG) == 0) {
         int number = sigwaitinfo(signals, NULL);
         if (number == SIGTERM)
-            (void)alarm(CANCEL_S);
+            alarm(CANCEL_S);
         if (number == SIGTERM || number == SIGALRM)
             (void)kill(child, number == SIGTERM ? SIGTERM : SIGKILL);
     }
@@ -58,11 +59,11 @@ static void on_terminate(int number)
 static int fork_namespaces(struct error *error)
 {
     sigset_t signals, before;
-    (void)sigemptyset(&signals);
-    (void)sigaddset(&signals, SIGTERM);
-    (void)sigaddset(&signals, SIGALRM);
-    (void)sigaddset(&signals, SIGCHLD);
-    (void)sigprocmask(SIG_BLOCK, &signals, &before);
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGALRM);
+    sigaddset(&signals, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &signals, &before);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     pid_t child = unshare(CLONE_NEWPID) < 0 ? -1 : fork();
     if (child < 0)
@@ -71,13 +72,13 @@ static int fork_namespaces(struct error *error)
         supervise(child, &signals);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     /* The first process of a PID namespace ignores the signals for which it has no handler. */
-    (void)signal(SIGTERM, on_terminate);
-    (void)sigprocmask(SIG_SETMASK, &before, NULL);
+    signal(SIGTERM, on_terminate);
+    sigprocmask(SIG_SETMASK, &before, NULL);
     if (setns(BUILDER_FD_NETNS, CLONE_NEWNET) < 0 ||
         unshare(CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS) < 0 ||
         mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
         return error_set_errno(error, errno, "cannot enter the namespaces of the build");
-    (void)close(BUILDER_FD_NETNS);
+    close(BUILDER_FD_NETNS);
     return 0;
 }
 
@@ -98,8 +99,7 @@ static int each_cgroup(const json_t *setup,
 static int join_cgroup(const json_t *setup, const char *directory, struct error *error)
 {
     char path[PATH_MAX];
-    (void)setup;
-    (void)snprintf(path, sizeof(path), "%s/cgroup.procs", directory);
+    TEXT_FORMAT(path, "%s/cgroup.procs", directory);
     return file_write_setting(path, "0") < 0 ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
@@ -190,8 +190,8 @@ static int bind_data(const char *source, const char *target, bool is_read_only, 
 static int bind_cgroup(const json_t *setup, const char *directory, struct error *error)
 {
     char target[PATH_MAX];
-    (void)snprintf(target, sizeof(target), ".%.*s",
-                   (int)(strlen(directory) - strlen(field_text(setup, "cgroup"))), directory);
+    TEXT_FORMAT(target, ".%.*s", (int)(strlen(directory) - strlen(field_text(setup, "cgroup"))),
+                directory);
     return bind_directory(directory, target, MS_RDONLY | KERNEL_FS_FLAGS, error);
 }
 
@@ -236,9 +236,9 @@ static int copy_from_pod(const char *etc_dir, const char *name, struct error *er
 {
     char path[PATH_MAX];
     buf_auto_t text = BUF_INIT;
-    (void)snprintf(path, sizeof(path), "%s/%s", etc_dir, name);
+    TEXT_FORMAT(path, "%s/%s", etc_dir, name);
     int result = file_read(AT_FDCWD, path, O_NONBLOCK, ETC_BYTES_MAX, &text, error);
-    (void)snprintf(path, sizeof(path), "etc/%s", name);
+    TEXT_FORMAT(path, "etc/%s", name);
     fd_auto_t fd = result == 0 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;
     if (result == 0 && (fd < 0 || fd_write_all(fd, text.data, text.size_bytes) < 0))
         result = error_set_errno(error, errno, "cannot write /%s for the build", path);
@@ -267,7 +267,7 @@ static int create_root(const json_t *setup, int users_fd, struct error *error)
 int builder_sandbox_enter(const json_t *setup, struct error *ret_why_root, struct error *error)
 {
     fd_auto_t users_fd = -1;
-    (void)umask(022);
+    umask(022);
     if (create_users(setup, &users_fd, ret_why_root, error) < 0 || fork_namespaces(error) < 0 ||
         each_cgroup(setup, join_cgroup, error) < 0)
         return -1;

@@ -22,7 +22,7 @@ static json_t *proxies_for(bool is_tenant)
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         const char *value = getenv(names[i]);
         if (value != NULL && (!is_tenant || strchr(value, '@') == NULL))
-            (void)json_object_set_new(proxies, names[i], json_string(value));
+            json_object_set_new(proxies, names[i], json_string(value));
     }
     return proxies;
 }
@@ -31,7 +31,7 @@ json_t *builder_setup(const struct runtime_join *join, const char *namespace_nam
 {
     json_t *v1 = json_array();
     for (size_t i = 0; i < join->v1_dirs_count; i++)
-        (void)json_array_append_new(v1, json_string(join->v1_dirs[i]));
+        json_array_append_new(v1, json_string(join->v1_dirs[i]));
     return json_pack("{s:s*, s:s, s:s, s:s, s:s*, s:o, s:o}", "namespace", namespace_name,
                      "scratch", join->scratch_dir, "etc", join->etc_dir, "cgroup", join->cgroup,
                      "unified", join->unified_dir, "v1", v1, "proxies",
@@ -47,10 +47,10 @@ static int spawn(const int fds[static BUILDER_FD_END], pid_t *ret_pid)
     posix_spawnattr_t attributes;
     sigset_t none;
     int high = BUILDER_FD_END;
-    (void)sigemptyset(&none);
+    sigemptyset(&none);
     ASSERT(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&attributes, &none);
     /* Duplicate in two steps, because sources and targets may overlap. */
     for (int fd = 0; fd < BUILDER_FD_END; fd++)
         high = fds[fd] >= high ? fds[fd] + 1 : high;
@@ -60,8 +60,8 @@ static int spawn(const int fds[static BUILDER_FD_END], pid_t *ret_pid)
         (void)posix_spawn_file_actions_adddup2(&actions, high + fd, fd);
     (void)posix_spawn_file_actions_addclosefrom_np(&actions, BUILDER_FD_END);
     int errnum = posix_spawn(ret_pid, "/proc/self/exe", &actions, &attributes, argv, environment);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
     return errnum;
 }
 
@@ -74,14 +74,14 @@ int builder_start(const struct runtime_join *join, int stream_fd, struct builder
         return error_set_errno(error, errno, "cannot start the builder");
     int errnum =
         spawn((int[]){stream_fd, stream_fd, stream_fd, control[1], join->netns_fd}, &builder.pid);
-    (void)close(control[1]);
+    close(control[1]);
     if (errnum == 0 && (builder.pidfd = pidfd_open(builder.pid, 0)) < 0) {
         errnum = errno;
         (void)kill(builder.pid, SIGKILL);
         (void)waitpid(builder.pid, NULL, 0);
     }
     if (errnum != 0) {
-        (void)close(control[0]);
+        close(control[0]);
         return error_set_errno(error, errnum, "cannot start the builder");
     }
     builder.control_fd = control[0];

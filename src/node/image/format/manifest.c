@@ -243,9 +243,9 @@ char *manifest_write(const char *config_digest, uint64_t config_bytes,
 {
     json_t *list = json_array();
     for (size_t i = 0; i < layers_count; i++)
-        (void)json_array_append_new(
-            list, json_pack("{s:s, s:s, s:I}", "mediaType", layers[i].media_type, "digest",
-                            layers[i].digest, "size", (json_int_t)layers[i].size_bytes));
+        json_array_append_new(list, json_pack("{s:s, s:s, s:I}", "mediaType", layers[i].media_type,
+                                              "digest", layers[i].digest, "size",
+                                              (json_int_t)layers[i].size_bytes));
     json_auto_t *root =
         json_pack("{s:i, s:s, s:{s:s, s:s, s:I}, s:o}", "schemaVersion", 2, "mediaType",
                   manifest_types[0], "config", "mediaType", config_types[0], "digest",

@@ -37,6 +37,6 @@ void platform_mismatch(const char *wanted_architecture, const struct descriptors
                                        used_bytes == 0 ? "" : ", ", text_quote(member->os, os),
                                        text_quote(member->architecture, architecture));
     }
-    (void)error_set(error, ERROR_UNSUPPORTED, "there is no image for linux/%s, only for: %s",
-                    wanted_architecture, list);
+    error_set(error, ERROR_UNSUPPORTED, "there is no image for linux/%s, only for: %s",
+              wanted_architecture, list);
 }

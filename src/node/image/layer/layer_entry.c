@@ -102,7 +102,7 @@ static char *join(const char *directory, const char *base)
 {
     size_t size_bytes = strlen(directory) + strlen(base) + 2;
     char *path = mem_alloc(size_bytes, 1);
-    (void)snprintf(path, size_bytes, "%s%s%s", directory, directory[0] == '\0' ? "" : "/", base);
+    snprintf(path, size_bytes, "%s%s%s", directory, directory[0] == '\0' ? "" : "/", base);
     return path;
 }
 
@@ -160,8 +160,7 @@ static int open_link_target(struct unpack *unpack, const struct layer_path *targ
     if (layer_resolve_directory(unpack, target->parent, real, &fd, error) < 0)
         return error_prefix(error, "hard link target \"%s\"", text_quote(target->text, quoted));
     if (fstatat(fd, target->base, ret_status, AT_SYMLINK_NOFOLLOW) < 0) {
-        (void)error_set_errno(error, errno, "hard link target \"%s\"",
-                              text_quote(target->text, quoted));
+        error_set_errno(error, errno, "hard link target \"%s\"", text_quote(target->text, quoted));
         fd_close(fd);
         return -1;
     }

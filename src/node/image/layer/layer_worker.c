@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "image/digest.h"
 #include "layer_internal.h"
@@ -291,7 +292,7 @@ int layer_unpack(int fd, const char *file_digest, int dir_fd,
         if (digest != NULL)
             digest_take(digest, ret_info->diff_id);
         else
-            (void)snprintf(ret_info->diff_id, sizeof(ret_info->diff_id), "%s", file_digest);
+            TEXT_COPY(ret_info->diff_id, file_digest);
     }
     digest_free(digest);
     stream_free(stream);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "os/user_namespace.h"
 
@@ -263,7 +264,7 @@ static int read_merged(const struct image *image, int *layer_fds, const char *pa
     resolution->all_fds = layer_fds;
     resolution->all_count = image->lowerdirs.count;
     resolution->walk.layer_fds = MEM_NEW_ARRAY(int, resolution->all_count);
-    (void)snprintf(resolution->rest, sizeof(resolution->rest), "%s", path);
+    TEXT_COPY(resolution->rest, path);
     int result = resolve(resolution, &layer_fd, error);
     if (result == 0)
         result = files_read(layer_fd, resolution->walk.path, size_bytes_max, contents, error);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "image/digest.h"
 #include "string_list.h"
@@ -98,14 +99,14 @@ const struct bundle_file *bundle_find(const struct bundle *bundle, const char *n
 const struct bundle_file *bundle_find_blob(const struct bundle *bundle, const char *digest)
 {
     char name[sizeof("blobs/sha256/") + 64];
-    (void)snprintf(name, sizeof(name), "blobs/sha256/%s", digest_hex(digest));
+    TEXT_FORMAT(name, "blobs/sha256/%s", digest_hex(digest));
     return bundle_find(bundle, name);
 }
 
 int bundle_open(const struct bundle *bundle, const struct bundle_file *file, struct error *error)
 {
     char number[16];
-    (void)snprintf(number, sizeof(number), "%u", file->number);
+    TEXT_FORMAT(number, "%u", file->number);
     int fd = files_open_beneath(bundle->dir_fd, number, O_RDONLY, 0);
     return fd < 0 ? error_set_errno(error, errno,
                                     "cannot open a temporary file of the image being loaded")
@@ -117,7 +118,7 @@ int bundle_read(const struct bundle *bundle, const struct bundle_file *file, str
 {
     char number[16];
     char quoted[QUOTED_BYTES_MAX];
-    (void)snprintf(number, sizeof(number), "%u", file->number);
+    TEXT_FORMAT(number, "%u", file->number);
     if (files_read(bundle->dir_fd, number, BUNDLE_JSON_BYTES_MAX, contents, error) < 0)
         return error_prefix(error, "%s", text_quote(file->name, quoted));
     return 0;

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "bundle_internal.h"
 #include "files.h"
 #include "format/json.h"
@@ -33,7 +34,7 @@ static int copy_begin(struct bundle *bundle, struct copy *copy, struct error *er
                          bundle->files_max);
     char number[16];
     *copy = (struct copy){.number = bundle->numbers_count++};
-    (void)snprintf(number, sizeof(number), "%u", copy->number);
+    TEXT_FORMAT(number, "%u", copy->number);
     copy->fd = files_open_beneath(bundle->dir_fd, number, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (copy->fd < 0)
         return error_set_errno(error, errno,
@@ -82,7 +83,7 @@ static int copy_end(struct bundle *bundle, struct copy *copy, const char *name, 
     file->number = copy->number;
     file->size_bytes = copy->size_bytes;
     digest_take(copy->digest, file->digest);
-    (void)snprintf(blob, sizeof(blob), "blobs/sha256/%.64s", digest_hex(file->digest));
+    TEXT_FORMAT(blob, "blobs/sha256/%.64s", digest_hex(file->digest));
     name = name != NULL ? name : blob;
     file->name = mem_strdup(name);
     /* The bundle takes ownership of the file, even if the digest check below fails. */
@@ -118,7 +119,7 @@ static int put_link(struct bundle *bundle, const char *name, const char *target,
         dir_bytes -= dir_bytes > 0;
         path[dir_bytes] = '\0';
     }
-    (void)snprintf(path + dir_bytes, sizeof(path) - dir_bytes, "/%s", target);
+    snprintf(path + dir_bytes, sizeof(path) - dir_bytes, "/%s", target);
     struct bundle_file *file = MEM_NEW(struct bundle_file);
     file->name = mem_strdup(name);
     file->link_target = mem_strdup(path);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "image/digest.h"
 #include "store/layer_check.h"
@@ -44,7 +45,7 @@ static const struct commit_layer *find_layer(const struct commit *commit, const 
 
 static void layer_tmp_name(const char *diff_id, char name[static 80])
 {
-    (void)snprintf(name, 80, "layer-%s", digest_hex(diff_id));
+    snprintf(name, 80, "layer-%s", digest_hex(diff_id));
 }
 
 /* Opens the layer's blob from the archive, or from the store if the archive omits it. */
@@ -183,7 +184,7 @@ static int publish_blob(struct commit *commit, const char *tmp_name, const char 
 static int publish_file(struct commit *commit, const struct bundle_file *file, struct error *error)
 {
     char number[16];
-    (void)snprintf(number, sizeof(number), "%u", file->number);
+    TEXT_FORMAT(number, "%u", file->number);
     return publish_blob(commit, number, file->digest, error);
 }
 

@@ -53,8 +53,7 @@ static struct image_load *load_new(struct image_store *store,
     store_tmp_name(store, "load", load->dir_name);
     int dir_fd = files_open_dir(store->tmp_fd, load->dir_name, 0700);
     if (dir_fd < 0) {
-        (void)error_set_errno(error, errno, "cannot create a directory in %s/tmp",
-                              store->root_path);
+        error_set_errno(error, errno, "cannot create a directory in %s/tmp", store->root_path);
         mem_free(load);
         return NULL;
     }
@@ -90,7 +89,7 @@ static json_t *list_own_blobs(struct image_store *store, const char *namespace_n
                 &image->references,
                 image_namespace_name(namespace_name, image->manifest_digest, name)))
             for (size_t j = 0; j < image->blobs_count; j++)
-                (void)json_object_set_new(digests, image->blobs[j].digest, json_true());
+                json_object_set_new(digests, image->blobs[j].digest, json_true());
     }
     pthread_mutex_unlock(&store->slow);
     return digests;

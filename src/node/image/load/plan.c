@@ -6,6 +6,7 @@
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/config.h"
 #include "format/platform.h"
 #include "plan_internal.h"
@@ -33,10 +34,9 @@ static int check_config(struct planner *planner, const struct image_config *conf
     char os[QUOTED_BYTES_MAX];
     char architecture[QUOTED_BYTES_MAX];
     if (!platform_fits(planner->architecture, config->os, config->architecture)) {
-        (void)error_set(&planner->mismatch, ERROR_UNSUPPORTED,
-                        "the image is for %s/%s, but this node is linux/%s",
-                        text_quote(config->os, os), text_quote(config->architecture, architecture),
-                        planner->architecture);
+        error_set(&planner->mismatch, ERROR_UNSUPPORTED,
+                  "the image is for %s/%s, but this node is linux/%s", text_quote(config->os, os),
+                  text_quote(config->architecture, architecture), planner->architecture);
         return PLAN_OTHER_PLATFORM;
     }
     if (diff_ids->count != layers_count)
@@ -123,7 +123,7 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
          * digest. */
         return;
     reference.digest[0] = '\0';
-    (void)image_reference_format(&reference, canonical);
+    image_reference_format(&reference, canonical);
     if (!image_strings_contain(&image->references, canonical))
         image_strings_add(&image->references, canonical);
 }
@@ -139,8 +139,7 @@ void plan_name_word(struct planner *planner, struct plan_image *image, const cha
     }
     const char *slash = strrchr(name, '/');
     bool has_tag = strpbrk(slash == NULL ? name : slash, ":@") != NULL;
-    (void)snprintf(text, sizeof(text), "%s%s%s", name, has_tag || word[0] == '\0' ? "" : ":",
-                   has_tag ? "" : word);
+    TEXT_FORMAT(text, "%s%s%s", name, has_tag || word[0] == '\0' ? "" : ":", has_tag ? "" : word);
     plan_name(planner, image, text);
 }
 
@@ -177,7 +176,7 @@ static int plan_all(struct planner *planner, struct error *error)
         if (planner->mismatch.code != ERROR_NONE)
             *error = planner->mismatch;
         else
-            (void)error_set(error, ERROR_INVALID, "the archive contains no image");
+            error_set(error, ERROR_INVALID, "the archive contains no image");
         return -1;
     }
     return check_names(&planner->plan, error);

@@ -57,7 +57,7 @@ static int layer_media_type(const struct planner *planner, const struct bundle_f
     if (result == 0)
         *ret_type = types[stream_format_of(stream)];
     else
-        (void)error_prefix(error, "layer %s", file->digest);
+        error_prefix(error, "layer %s", file->digest);
     stream_free(stream);
     return result;
 }

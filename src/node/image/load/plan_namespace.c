@@ -5,6 +5,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "bundle_internal.h"
 #include "files.h"
 #include "image/digest.h"
@@ -22,7 +23,7 @@ static json_t *read_object(const struct bundle *bundle, const struct bundle_file
         if (!json_is_object(object)) {
             json_decref(object);
             object = NULL;
-            (void)error_set(error, ERROR_CORRUPT, "the image has a document that is not JSON");
+            error_set(error, ERROR_CORRUPT, "the image has a document that is not JSON");
         }
     }
     return object;
@@ -38,8 +39,8 @@ static int replace_config(struct bundle *bundle, struct plan_image *image, const
     digest_of(text, file->size_bytes, file->digest);
     /* No archive entry has a name with "..", so this replaces no file that the plan uses. */
     char name[32];
-    (void)snprintf(number, sizeof(number), "%u", file->number);
-    (void)snprintf(name, sizeof(name), "../%s", number);
+    TEXT_FORMAT(number, "%u", file->number);
+    TEXT_FORMAT(name, "../%s", number);
     file->name = mem_strdup(name);
     bundle_put(bundle, file);
     image->config = file;
@@ -56,10 +57,9 @@ static int replace_manifest(const struct bundle *bundle, struct plan_image *imag
     if (manifest == NULL)
         return -1;
     json_t *descriptor = json_object_get(manifest, "config");
-    (void)json_object_set_new(descriptor, "digest", json_string(image->id));
-    (void)json_object_set_new(descriptor, "size",
-                              json_integer((json_int_t)image->config->size_bytes));
-    (void)json_object_del(descriptor, "data");
+    json_object_set_new(descriptor, "digest", json_string(image->id));
+    json_object_set_new(descriptor, "size", json_integer((json_int_t)image->config->size_bytes));
+    json_object_del(descriptor, "data");
     MEM_AUTO char *text = json_dumps(manifest, JSON_COMPACT | JSON_SORT_KEYS);
     mem_free(image->manifest_text);
     image->manifest = NULL;
@@ -77,7 +77,7 @@ static int mark(struct bundle *bundle, struct plan_image *image, const char *nam
         return -1;
     int result = 0;
     if (strcmp(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name) != 0) {
-        (void)json_object_set_new(config, IMAGE_NAMESPACE_MEMBER, json_string(namespace_name));
+        json_object_set_new(config, IMAGE_NAMESPACE_MEMBER, json_string(namespace_name));
         result = replace_config(bundle, image, config, error) < 0
                      ? -1
                      : replace_manifest(bundle, image, error);
@@ -90,8 +90,7 @@ static void rename_image(struct plan_image *image, const char *namespace_name,
 {
     char name[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
     for (size_t i = 0; i < image->references.count; i++) {
-        (void)snprintf(name, sizeof(name), "%s@%s", image->references.items[i],
-                       image->manifest_digest);
+        TEXT_FORMAT(name, "%s@%s", image->references.items[i], image->manifest_digest);
         image_strings_add(tags, name);
     }
     image_strings_fini(&image->references);

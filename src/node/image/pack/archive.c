@@ -36,7 +36,7 @@ void image_archive_close(struct image_archive *archive)
 
 static void blob_name(const char *digest, char name[static 100])
 {
-    (void)snprintf(name, 100, "blobs/sha256/%s", digest + strlen("sha256:"));
+    snprintf(name, 100, "blobs/sha256/%s", digest + strlen("sha256:"));
 }
 
 /* Adds a JSON document as a blob and returns its descriptor in `ret_descriptor`. */
@@ -64,7 +64,7 @@ int image_archive_add_layer(struct image_archive *archive, const char *directory
     if (dir_fd < 0)
         return error_set_errno(error, errno, "%s", directory);
     int result = image_create_layer(dir_fd, archive->layer_fd, &layer, error);
-    (void)close(dir_fd);
+    close(dir_fd);
     if (result < 0)
         return -1;
     blob_name(layer.digest, name);
@@ -89,8 +89,8 @@ int image_archive_add_image(struct image_archive *archive, const json_t *config,
     if (add_document(archive, config, "application/vnd.oci.image.config.v1+json", &descriptor,
                      error) < 0)
         return -1;
-    (void)snprintf(ret_id, IMAGE_DIGEST_BYTES_MAX, "%s",
-                   json_text(json_object_get(descriptor, "digest")));
+    snprintf(ret_id, IMAGE_DIGEST_BYTES_MAX, "%s",
+             json_text(json_object_get(descriptor, "digest")));
     json_auto_t *manifest = json_pack("{s:i, s:s, s:o, s:O}", "schemaVersion", 2, "mediaType",
                                       "application/vnd.oci.image.manifest.v1+json", "config",
                                       descriptor, "layers", layers);
@@ -99,12 +99,12 @@ int image_archive_add_image(struct image_archive *archive, const json_t *config,
     if (result < 0)
         return -1;
     if (names_count == 0)
-        (void)json_array_append(archive->manifests, descriptor);
+        json_array_append(archive->manifests, descriptor);
     for (size_t i = 0; i < names_count; i++) {
         json_t *named = json_copy(descriptor);
-        (void)json_object_set_new(named, "annotations",
-                                  json_pack("{s:s}", "io.containerd.image.name", names[i]));
-        (void)json_array_append_new(archive->manifests, named);
+        json_object_set_new(named, "annotations",
+                            json_pack("{s:s}", "io.containerd.image.name", names[i]));
+        json_array_append_new(archive->manifests, named);
     }
     json_decref(descriptor);
     return 0;

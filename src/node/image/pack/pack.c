@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "compressor.h"
 #include "files.h"
@@ -120,8 +121,8 @@ static int add_whiteout(struct packer *packer, const char *directory, size_t dir
 {
     char path[PATH_MAX + 8];
     const struct stat status = {.st_mode = S_IFREG | 0644};
-    (void)snprintf(path, sizeof(path), "%.*s%s.wh.%s", (int)directory_bytes, directory,
-                   directory_bytes > 0 ? "/" : "", name);
+    TEXT_FORMAT(path, "%.*s%s.wh.%s", (int)directory_bytes, directory,
+                directory_bytes > 0 ? "/" : "", name);
     const struct tar_member entry = entry_of(TAR_FILE, path, &status);
     return tar_writer_begin(packer->writer, &entry, error);
 }
@@ -156,7 +157,7 @@ static int add_file(struct packer *packer, int dir_fd, const char *name, const s
     if (status->st_nlink > 1 && count_name(packer, packer->path, error) < 0)
         return -1;
     fd_auto_t fd = files_open_beneath(dir_fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", fd);
     int result = fd < 0 ? error_set_errno(error, errno, "cannot open the file")
                         : add_attributes(packer, path, error);
     if (result == 0)
@@ -201,7 +202,7 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
     }
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read the file");
-    (void)closedir(dir);
+    closedir(dir);
     image_strings_sort(names);
     return result;
 }
@@ -221,7 +222,7 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
         return error_set_errno(error, errno, "cannot open the file");
     const struct tar_member entry =
         entry_of(TAR_DIRECTORY, packer->path[0] != '\0' ? packer->path : "./", &status);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", fd);
     if (add_attributes(packer, path, error) < 0 ||
         tar_writer_begin(packer->writer, &entry, error) < 0)
         return -1;
@@ -289,14 +290,14 @@ int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_l
     packer->writer = tar_writer_new(compressor_sink, compressor);
     int result = add_tree(packer, dir_fd, error);
     if (result < 0)
-        (void)error_prefix(error, "/%s", text_quote(packer->path, quoted));
+        error_prefix(error, "/%s", text_quote(packer->path, quoted));
     else
         result = tar_writer_finish(packer->writer, error);
     if (result == 0)
         result = compressor_finish(compressor, ret_layer, error);
     struct linked *linked = NULL;
     while ((linked = RB_ROOT(&packer->linked)) != NULL) {
-        (void)RB_REMOVE(linked_tree, &packer->linked, linked);
+        RB_REMOVE(linked_tree, &packer->linked, linked);
         mem_free(linked->path);
         mem_free(linked);
     }

@@ -13,6 +13,7 @@
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "format/config.h"
 #include "format/platform.h"
@@ -32,7 +33,6 @@
 static int no_manifest(void *context, const struct image_reference *reference, struct buf *text,
                        struct error *error)
 {
-    (void)context, (void)reference, (void)text;
     return error_set(error, ERROR_NOT_FOUND, "the stored copy is missing or damaged");
 }
 
@@ -40,7 +40,6 @@ static int no_blob(void *context, const struct image_reference *reference, const
                    uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                    struct error *error)
 {
-    (void)digest, (void)size_bytes, (void)offset_bytes, (void)sink;
     return no_manifest(context, reference, NULL, error);
 }
 
@@ -134,7 +133,7 @@ static int resolve(struct pull *pull, struct error *error)
         if (choose(pull, &digest, &type, error) < 0)
             return -1;
         memcpy(reference.digest, digest, strlen(digest) + 1);
-        (void)snprintf(media_type, sizeof(media_type), "%s", type);
+        TEXT_COPY(media_type, type);
     }
     return error_set(error, ERROR_LIMIT, "image indexes are nested deeper than %d levels",
                      INDEX_DEPTH_MAX);
@@ -143,7 +142,6 @@ static int resolve(struct pull *pull, struct error *error)
 static int on_config_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
     /* Cannot fail: pull_transfer() delivers at most the blob's size, which was already checked. */
-    (void)error;
     buf_append(context, data, size_bytes);
     return 0;
 }
@@ -444,7 +442,7 @@ enum image_blob_state image_store_blob_from(struct image_store *store, const cha
     enum image_blob_state state = IMAGE_BLOB_DOWNLOADING;
     int fd = -1;
     pull_download_id(origin, digest, id);
-    (void)snprintf(name, sizeof(name), PART_PREFIX "%s", digest_hex(id));
+    TEXT_FORMAT(name, PART_PREFIX "%s", digest_hex(id));
     if (holds_is_busy(&store->holds, digest_hex(id)))
         fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
     /* Check blobs/ only after tmp/, because a finished download may move from tmp/ to blobs/ at any
@@ -491,7 +489,7 @@ int image_store_pull(struct image_store *store, const char *reference,
     int result = run(&pull, error);
     if (result == 0)
         memcpy(ret_digest, pull.digest, sizeof(pull.digest));
-    (void)pthread_mutex_destroy(&pull.lock);
+    pthread_mutex_destroy(&pull.lock);
     mem_free(pull.layers);
     image_strings_fini(&pull.diff_ids);
     manifest_fini(&pull.manifest);
@@ -509,6 +507,6 @@ int image_store_repair(struct image_store *store, const char *manifest_digest,
                        struct image_progress *progress, struct error *error)
 {
     char reference[IMAGE_REFERENCE_BYTES_MAX], digest[IMAGE_DIGEST_BYTES_MAX];
-    (void)snprintf(reference, sizeof(reference), "repair@%s", manifest_digest);
+    TEXT_FORMAT(reference, "repair@%s", manifest_digest);
     return image_store_pull(store, reference, &repair_source, NULL, progress, digest, error);
 }

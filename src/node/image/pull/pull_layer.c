@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -155,7 +156,7 @@ static int open_part(struct fetch *fetch, struct error *error)
         files_open_beneath(fetch->pull->store->tmp_fd, fetch->part_name, O_RDWR | O_CREAT, 0600);
     if (fd < 0 || fstat(fd, &status) < 0 ||
         ((uint64_t)status.st_size > fetch->blob->size_bytes && ftruncate(fd, 0) < 0)) {
-        (void)error_set_errno(error, errno, "cannot create a file in the image store's tmp/");
+        error_set_errno(error, errno, "cannot create a file in the image store's tmp/");
         fd_close(fd);
         return -1;
     }
@@ -277,7 +278,7 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     bool has_blob = pull_has_blob(store, blob);
     char id[IMAGE_DIGEST_BYTES_MAX];
     pull_download_id(pull->source != NULL ? pull->source->origin : NULL, blob->digest, id);
-    (void)snprintf(fetch.part_name, sizeof(fetch.part_name), PART_PREFIX "%s", digest_hex(id));
+    TEXT_FORMAT(fetch.part_name, PART_PREFIX "%s", digest_hex(id));
     store_tmp_name(store, "layer", fetch.dir_name);
     int result = has_blob ? unpack_blob(&fetch, error) : download(&fetch, error);
     if (result == 0)

@@ -47,7 +47,7 @@ static bool pause_for(const struct pull *pull, unsigned int pause_ms)
     for (unsigned int waited_ms = 0; waited_ms < pause_ms; waited_ms += CANCEL_MS) {
         if (atomic_load(&pull->progress->cancelled))
             return false;
-        (void)nanosleep(&piece, NULL);
+        nanosleep(&piece, NULL);
     }
     return true;
 }
@@ -72,7 +72,7 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
         if (result < 0 && (transfer.rejected || !is_transient(error)))
             return -1;
         if (result == 0 && transfer.have_bytes < blob->size_bytes)
-            (void)error_set(
+            error_set(
                 error, ERROR_UNAVAILABLE, "the download is truncated after %llu of %llu bytes",
                 (unsigned long long)transfer.have_bytes, (unsigned long long)blob->size_bytes);
         if (transfer.have_bytes > before_bytes)

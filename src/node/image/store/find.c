@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "format/config.h"
 #include "image/digest.h"
@@ -65,8 +66,8 @@ static int add_lowerdir(const struct image_store *store, const char *digest, str
     char name[80];
     char path[PATH_MAX];
     const char *layer = digest == NULL ? LAYER_EMPTY : digest_hex(digest);
-    (void)snprintf(name, sizeof(name), "%s/fs", layer);
-    (void)snprintf(path, sizeof(path), "%s/%s", store->layers_path, name);
+    TEXT_FORMAT(name, "%s/fs", layer);
+    TEXT_FORMAT(path, "%s/%s", store->layers_path, name);
     if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
         !S_ISDIR(status.st_mode))
         return error_set(error, ERROR_CORRUPT, "layer %s is missing from the store", layer);
@@ -148,7 +149,7 @@ static uint64_t count_repeated(const struct index_object *objects, size_t count,
     uint64_t size_bytes = 0;
     for (size_t i = 0; i < count; i++) {
         size_bytes += json_object_get(seen, objects[i].digest) != NULL ? objects[i].size_bytes : 0;
-        (void)json_object_set_new(seen, objects[i].digest, json_true());
+        json_object_set_new(seen, objects[i].digest, json_true());
     }
     return size_bytes;
 }

@@ -144,7 +144,7 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
     }
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s", store->root_path);
-    (void)closedir(dir);
+    closedir(dir);
     image_strings_fini(&marked);
     return result;
 }
@@ -163,7 +163,7 @@ static int sweep_parts(struct image_store *store, struct error *error)
         if (string_has_prefix(entry->d_name, PART_PREFIX) &&
             !holds_has(&store->holds, entry->d_name + strlen(PART_PREFIX)))
             (void)unlinkat(store->tmp_fd, entry->d_name, 0);
-    (void)closedir(dir);
+    closedir(dir);
     return 0;
 }
 

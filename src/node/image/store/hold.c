@@ -20,8 +20,8 @@ void holds_fini(struct holds *holds)
 {
     ASSERT(holds->count == 0);
     mem_free(holds->items);
-    (void)pthread_cond_destroy(&holds->freed);
-    (void)pthread_mutex_destroy(&holds->lock);
+    pthread_cond_destroy(&holds->freed);
+    pthread_mutex_destroy(&holds->lock);
 }
 
 /* Requires the lock. */
@@ -80,7 +80,7 @@ bool holds_begin(struct holds *holds, const char *digest, const atomic_bool *can
     pthread_mutex_lock(&holds->lock);
     while ((hold = find(holds, digest_hex(digest)))->busy && !atomic_load(cancelled)) {
         struct timespec until;
-        (void)clock_gettime(CLOCK_REALTIME, &until);
+        clock_gettime(CLOCK_REALTIME, &until);
         until.tv_nsec += CANCEL_MS * 1000000L;
         until.tv_sec += until.tv_nsec / 1000000000L;
         until.tv_nsec %= 1000000000L;

@@ -153,8 +153,8 @@ static json_t *write_objects(const struct index_object *objects, size_t count)
         json_t *item = json_pack("{s:s, s:I}", "digest", objects[i].digest, "sizeBytes",
                                  (json_int_t)objects[i].size_bytes);
         if (objects[i].is_root_opaque)
-            (void)json_object_set_new(item, "rootOpaque", json_true());
-        (void)json_array_append_new(list, item);
+            json_object_set_new(item, "rootOpaque", json_true());
+        json_array_append_new(list, item);
     }
     return list;
 }
@@ -163,7 +163,7 @@ static json_t *write_image(const struct index_image *image)
 {
     json_t *references = json_array();
     for (size_t i = 0; i < image->references.count; i++)
-        (void)json_array_append_new(references, json_string(image->references.items[i]));
+        json_array_append_new(references, json_string(image->references.items[i]));
     json_t *item = json_pack("{s:s, s:s, s:I, s:o, s:o, s:o}", "id", image->id, "manifest",
                              image->manifest_digest, "loadedWallSeconds",
                              (json_int_t)image->loaded_wall_s, "references", references, "layers",
@@ -171,11 +171,11 @@ static json_t *write_image(const struct index_image *image)
                              write_objects(image->blobs, image->blobs_count));
     ASSERT(item != NULL);
     if (image->index_digest[0] != '\0')
-        (void)json_object_set_new(item, "index", json_string(image->index_digest));
+        json_object_set_new(item, "index", json_string(image->index_digest));
     if (image->is_prefetched)
-        (void)json_object_set_new(item, "prefetched", json_true());
+        json_object_set_new(item, "prefetched", json_true());
     if (image->is_pulled)
-        (void)json_object_set_new(item, "pulled", json_true());
+        json_object_set_new(item, "pulled", json_true());
     return item;
 }
 
@@ -183,7 +183,7 @@ char *image_index_write(const struct index *index)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < index->count; i++)
-        (void)json_array_append_new(list, write_image(&index->items[i]));
+        json_array_append_new(list, write_image(&index->items[i]));
     json_auto_t *root = json_pack("{s:i, s:o}", "version", INDEX_VERSION, "images", list);
     ASSERT(root != NULL);
     MEM_AUTO char *text = json_dumps(root, JSON_INDENT(1));
@@ -254,7 +254,7 @@ long image_index_find(const struct index *index, const struct image_reference *r
 {
     char text[IMAGE_REFERENCE_BYTES_MAX];
     long found = -1;
-    (void)image_reference_format(reference, text);
+    image_reference_format(reference, text);
     for (size_t i = 0; i < index->count; i++) {
         const struct index_image *image = &index->items[i];
         /* A digest identifies the contents, so the name is ignored. */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "dirtree/checksum.h"
 #include "files.h"
 #include "image/digest.h"
@@ -63,8 +64,8 @@ int layer_set_aside(struct image_store *store, const char *name)
     char lost[48];
     if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : -1;
-    (void)snprintf(lost, sizeof(lost), LOST_PREFIX "%llu-%llu", (unsigned long long)status.st_ino,
-                   (unsigned long long)status.st_ctime);
+    TEXT_FORMAT(lost, LOST_PREFIX "%llu-%llu", (unsigned long long)status.st_ino,
+                (unsigned long long)status.st_ctime);
     return renameat(store->layers_fd, name, store->layers_fd, lost);
 }
 
@@ -121,7 +122,7 @@ bool image_store_has_layers(struct image_store *store, const struct image_refere
     bool has = image_store_has(store, reference, ret_known) && one.count > 0;
     for (size_t i = 0; has && i < one.items[0].layers_count; i++) {
         char name[80];
-        (void)snprintf(name, sizeof(name), "%s/fs", digest_hex(one.items[0].layers[i].digest));
+        TEXT_FORMAT(name, "%s/fs", digest_hex(one.items[0].layers[i].digest));
         has = faccessat(store->layers_fd, name, F_OK, 0) == 0;
     }
     image_index_fini(&one);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "image/digest.h"
 #include "unpacked.h"
@@ -29,7 +30,7 @@ static int open_root(const struct fixup *fixup, size_t index, struct error *erro
 {
     char name[96];
     const char *digest = fixup->entry->layers[index].digest;
-    (void)snprintf(name, sizeof(name), "%s/fs", digest_hex(digest));
+    TEXT_FORMAT(name, "%s/fs", digest_hex(digest));
     fixup->root_fds[index] =
         files_open_beneath(fixup->store->layers_fd, name, O_PATH | O_DIRECTORY, 0);
     return fixup->root_fds[index] < 0 ? error_set_errno(error, errno, "layer %s", digest) : 0;

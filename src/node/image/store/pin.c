@@ -105,7 +105,7 @@ int store_read_pins(struct image_store *store, struct error *error)
             result = read_pin(store, entry->d_name, error);
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s/pins", store->root_path);
-    (void)closedir(dir);
+    closedir(dir);
     return result;
 }
 
@@ -129,7 +129,7 @@ static int write_pin(struct image_store *store, const char *name, const char *im
     if (symlinkat(image_id, store->tmp_fd, tmp_name) < 0)
         return error_set_errno(error, errno, "cannot create the image pin %s", name);
     if (renameat(store->tmp_fd, tmp_name, store->pins_fd, name) < 0) {
-        (void)error_set_errno(error, errno, "cannot create the image pin %s", name);
+        error_set_errno(error, errno, "cannot create the image pin %s", name);
         (void)unlinkat(store->tmp_fd, tmp_name, 0);
         return -1;
     }

@@ -52,8 +52,8 @@ struct image_load_options store_options(const struct image_load_options *options
 
 void store_tmp_name(struct image_store *store, const char *what, char name[static 48])
 {
-    (void)snprintf(name, 48, "%s-%llu", what,
-                   (unsigned long long)atomic_fetch_add(&store->tmp_number, 1));
+    snprintf(name, 48, "%s-%llu", what,
+             (unsigned long long)atomic_fetch_add(&store->tmp_number, 1));
 }
 
 static int create_root(const char *root_dir, struct error *error)
@@ -118,8 +118,7 @@ static int open_dirs(struct image_store *store, struct error *error)
     if (result < 0 && errno == EEXIST)
         result = 0;
     if (result < 0)
-        (void)error_set_errno(error, errno, "cannot create %s/layers/%s", store->root_path,
-                              LAYER_EMPTY);
+        error_set_errno(error, errno, "cannot create %s/layers/%s", store->root_path, LAYER_EMPTY);
     return result;
 }
 
@@ -159,7 +158,7 @@ static int open_root(struct image_store *store, const char *root_dir, struct err
     if (store->root_fd < 0 || realpath(root_dir, path) == NULL)
         return error_set_errno(error, errno, "cannot open %s", root_dir);
     store->root_path = mem_strdup(path);
-    (void)snprintf(path + strlen(path), sizeof(path) - strlen(path), "/layers");
+    snprintf(path + strlen(path), sizeof(path) - strlen(path), "/layers");
     store->layers_path = mem_strdup(path);
     return 0;
 }
@@ -216,7 +215,7 @@ static int open_with(int (*open_parts)(struct image_store *store, const char *ro
     ASSERT(pthread_mutex_init(&store->fast, NULL) == 0);
     holds_init(&store->holds);
     if (open_parts(store, root_dir, error) < 0) {
-        (void)error_prefix(error, "cannot open the image store");
+        error_prefix(error, "cannot open the image store");
         image_store_close(store);
         return -1;
     }
@@ -250,8 +249,8 @@ void image_store_close(struct image_store *store)
     image_index_fini(&store->index);
     store_free_pins(store);
     holds_fini(&store->holds);
-    (void)pthread_mutex_destroy(&store->slow);
-    (void)pthread_mutex_destroy(&store->fast);
+    pthread_mutex_destroy(&store->slow);
+    pthread_mutex_destroy(&store->fast);
     mem_free(store->layers_path);
     mem_free(store->root_path);
     mem_free(store);
@@ -273,8 +272,7 @@ int store_sync(struct image_store *store, struct error *error)
         store->has_unsynced_layers = false;
         return 0;
     }
-    (void)error_set_errno(error, store->has_damaged_layers ? EIO : errno,
-                          "cannot sync the image store");
+    error_set_errno(error, store->has_damaged_layers ? EIO : errno, "cannot sync the image store");
     atomic_fetch_add(&store->sync_failures_count, 1);
     store->has_damaged_layers = store_sweep_unsynced(store, &ignored) < 0;
     return -1;
@@ -323,7 +321,7 @@ static int install_index(struct image_store *store, const char *text, bool *ret_
     if (create_index(store, name, text, error) < 0)
         return -1;
     if (renameat(store->tmp_fd, name, store->root_fd, INDEX_FILE) < 0) {
-        (void)error_set_errno(error, errno, "cannot replace index.json");
+        error_set_errno(error, errno, "cannot replace index.json");
         (void)unlinkat(store->tmp_fd, name, 0);
         return -1;
     }

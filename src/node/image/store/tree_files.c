@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -21,7 +22,7 @@ static void replace_char(char *text, char from, char to)
 struct partial_names store_partial_names(const char *name)
 {
     struct partial_names names;
-    (void)snprintf(names.directory, sizeof(names.directory), "%s", name);
+    TEXT_COPY(names.directory, name);
     replace_char(names.directory, '/', '+');
     digest_of(name, strlen(name), names.hold);
     return names;
@@ -38,7 +39,7 @@ void store_list_directory(int dir_fd, struct image_strings *names)
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
         if (entry->d_name[0] != '.')
             image_strings_add(names, entry->d_name);
-    (void)closedir(dir);
+    closedir(dir);
 }
 
 static bool is_partial_idle(struct image_store *store, const char *name, uint64_t before_wall_s)
@@ -77,8 +78,7 @@ void store_sweep_files(struct image_store *store)
     for (size_t i = 0; i < names.count; i++) {
         char file[IMAGE_DIGEST_BYTES_MAX];
         struct stat status;
-        (void)snprintf(file, sizeof(file), "%.*s%c", TREE_KIND_INDEX, names.items[i],
-                       TREE_KIND_FILE);
+        TEXT_FORMAT(file, "%.*s%c", TREE_KIND_INDEX, names.items[i], TREE_KIND_FILE);
         if (fstatat(store->files_fd, file, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
             status.st_nlink == 1)
             (void)unlinkat(store->files_fd, names.items[i], 0);

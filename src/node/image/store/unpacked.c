@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "base/text.h"
 #include "dirtree/attribute.h"
 #include "files.h"
 #include "format/json.h"
@@ -29,10 +30,10 @@ int store_layer_info(const struct image_store *store, const char *diff_id,
     struct layer_info info = {.size_bytes = 0};
     json_auto_t *root = NULL;
     struct stat status;
-    (void)snprintf(name, sizeof(name), "%s/fs", digest_hex(diff_id));
+    TEXT_FORMAT(name, "%s/fs", digest_hex(diff_id));
     if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "layer %s", diff_id);
-    (void)snprintf(name, sizeof(name), "%s/" LAYER_FILE, digest_hex(diff_id));
+    TEXT_FORMAT(name, "%s/" LAYER_FILE, digest_hex(diff_id));
     int result = files_read(store->layers_fd, name, LAYER_FILE_BYTES, &text, error);
     if (result == 0)
         result = json_object_parse(buf_text(&text), text.size_bytes, name, &root, error);
@@ -85,7 +86,7 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                       ? -1
                       : files_open_beneath(layer_fd, "fs", O_RDONLY | O_DIRECTORY, 0);
     if (root_fd < 0 || fchmod(root_fd, 0755) < 0) {
-        (void)error_set_errno(error, errno, "cannot create a directory in the image store's tmp/");
+        error_set_errno(error, errno, "cannot create a directory in the image store's tmp/");
         fd_close(root_fd);
         return -1;
     }
@@ -127,7 +128,7 @@ bool unpacked_needs_below(const struct image_store *store, const char *diff_id,
     buf_auto_t implied = BUF_INIT;
     struct error ignored = ERROR_INIT;
     bool needed = false;
-    (void)snprintf(name, sizeof(name), "%s/" IMPLIED_FILE, digest_hex(diff_id));
+    TEXT_FORMAT(name, "%s/" IMPLIED_FILE, digest_hex(diff_id));
     int result = files_read(store->layers_fd, name, IMPLIED_BYTES_MAX, &implied, &ignored);
     const char *path = buf_text(&implied);
     const char *end = path + implied.size_bytes;

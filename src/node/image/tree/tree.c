@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -47,7 +48,7 @@ static int open_partial(struct partial_tree *tree, const char *directory, struct
     if (file_read_string(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot_id, sizeof(boot_id)) < 0)
         return error_set_errno(error, errno, "cannot read the boot ID");
     tree->sync_failures_count = atomic_load(&tree->store->sync_failures_count);
-    (void)snprintf(tree->epoch, sizeof(tree->epoch), "%s-%u", boot_id, tree->sync_failures_count);
+    TEXT_FORMAT(tree->epoch, "%s-%u", boot_id, tree->sync_failures_count);
     tree->fd = files_open_dir(tree->store->partial_fd, directory, 0700);
     if (tree->fd < 0)
         return error_set_errno(error, errno, "cannot create a directory in the image store");

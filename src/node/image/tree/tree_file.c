@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "image/digest.h"
 #include "tree_internal.h"
@@ -34,7 +35,7 @@ struct file_copy {
 const char *tree_verified_name(const struct partial_tree *tree, const char *id,
                                char ret_name[static TREE_ENTRY_BYTES])
 {
-    (void)snprintf(ret_name, TREE_ENTRY_BYTES, "%.64s.%s", digest_hex(id), tree->epoch);
+    snprintf(ret_name, TREE_ENTRY_BYTES, "%.64s.%s", digest_hex(id), tree->epoch);
     return ret_name;
 }
 
@@ -66,7 +67,7 @@ static int open_and_hash(struct file_copy *copy, const char *name, int flags, co
     copy->algorithm = is_git ? "SHA1" : string_has_prefix(checksum, "md5:") ? "MD5" : "SHA256";
     if (EVP_DigestInit_ex(copy->hash, EVP_get_digestbyname(copy->algorithm), NULL) != 1)
         return error_set(error, ERROR_UNSUPPORTED, "OpenSSL lacks %s", copy->algorithm);
-    (void)snprintf(data, HASHED_BYTES, "blob %" PRIu64, copy->file->size_bytes);
+    snprintf(data, HASHED_BYTES, "blob %" PRIu64, copy->file->size_bytes);
     (void)EVP_DigestUpdate(copy->hash, data, is_git ? strlen(data) + 1 : 0);
     copy->transfer.have_bytes = 0;
     while ((size = fd_read_full(copy->fd, data, HASHED_BYTES)) > 0) {
@@ -124,7 +125,7 @@ static int reuse_file(struct file_copy *copy, struct error *error)
     struct image_tree_transfer *transfer = &copy->transfer;
     const int dir_fd = copy->tree->fd;
     char name[TREE_ENTRY_BYTES];
-    (void)snprintf(name, sizeof(name), "%.64s.stored", copy->part);
+    TEXT_FORMAT(name, "%.64s.stored", copy->part);
     pthread_mutex_lock(&store->slow);
     (void)unlinkat(dir_fd, name, 0);
     const bool has =
@@ -260,7 +261,7 @@ int tree_get_file(struct partial_tree *tree, size_t index, size_t lane, struct e
     if (copy.has_tag)
         stpcpy(copy.transfer.checksum_id, file->id)[-1] = TREE_KIND_CHECKSUM;
     (void)tree_verified_name(tree, file->id, copy.verified);
-    (void)snprintf(copy.direct, sizeof(copy.direct), "%s.direct", copy.verified);
+    TEXT_FORMAT(copy.direct, "%s.direct", copy.verified);
     int result = faccessat(tree->fd, copy.verified, F_OK, 0) == 0 ? 0 : reuse_file(&copy, error);
     if (result > 0)
         result = receive_file(&copy, error);

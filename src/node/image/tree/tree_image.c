@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -47,7 +48,7 @@ static int link_tree_file(const struct partial_tree *tree, const struct tree_fil
                           int layer_fd)
 {
     char name[TREE_ENTRY_BYTES], path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "fs/" IMAGE_TREE_DIRECTORY "/%s", file->path);
+    TEXT_FORMAT(path, "fs/" IMAGE_TREE_DIRECTORY "/%s", file->path);
     int result = linkat(tree->fd, tree_verified_name(tree, file->id, name), layer_fd, path, 0);
     if (result < 0 && errno == ENOENT && create_tree_parents(tree, layer_fd, path) == 0)
         result = linkat(tree->fd, name, layer_fd, path, 0);
@@ -92,7 +93,6 @@ static int give_manifest(void *context, const struct image_reference *reference,
                          struct error *error)
 {
     const struct tree_documents *documents = context;
-    (void)reference, (void)error;
     buf_append_text(text, buf_text(&documents->manifest));
     return 0;
 }
@@ -103,7 +103,6 @@ static int give_config(void *context, const struct image_reference *reference, c
                        struct error *error)
 {
     const struct buf *config = &((const struct tree_documents *)context)->config;
-    (void)reference, (void)digest, (void)offset_bytes;
     return size_bytes == config->size_bytes
                ? sink->write(sink->context, config->data, config->size_bytes, error)
                : error_set(error, ERROR_NOT_FOUND, "the layer of the source is missing");
@@ -155,7 +154,7 @@ bool image_has_tree(const struct image *image)
 {
     char path[PATH_MAX];
     for (size_t i = 0; i < image->lowerdirs.count; i++) {
-        (void)snprintf(path, sizeof(path), "%s/" IMAGE_TREE_DIRECTORY, image->lowerdirs.items[i]);
+        TEXT_FORMAT(path, "%s/" IMAGE_TREE_DIRECTORY, image->lowerdirs.items[i]);
         if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
             return true;
     }

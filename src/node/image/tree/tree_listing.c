@@ -74,8 +74,8 @@ static int add_listed_file(struct partial_tree *tree, const char *entry, json_t 
     image_tree_id(tree->request->name,
                   (struct bytes){(const uint8_t *)entry, (size_t)(file.path - entry)}, file.id);
     file.is_repeated = json_object_get(tree->ids, digest_hex(file.id)) != NULL;
-    (void)json_object_set_new(tree->ids, digest_hex(file.id), json_true());
-    (void)json_object_set_new(paths, file.path, json_true());
+    json_object_set_new(tree->ids, digest_hex(file.id), json_true());
+    json_object_set_new(paths, file.path, json_true());
     tree->size_bytes += file.size_bytes;
     MEM_GROW(tree->files, tree->count, tree->capacity);
     tree->files[tree->count++] = file;

@@ -22,6 +22,7 @@
 #include <netlink/route/link/veth.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -125,7 +126,7 @@ int podnet_local_enter(const char *node, uint32_t ip, struct error *error)
     char name[IFNAMSIZ];
     struct nl_sock *host = NULL, *inside = NULL;
     struct podnet_route route = {.via = (ip & ~(UINT32_MAX >> LOCAL_PREFIX_BITS)) + POOL_GATEWAY};
-    snprintf(name, sizeof(name), LOCAL_LINK_FORMAT, node);
+    TEXT_FORMAT(name, LOCAL_LINK_FORMAT, node);
     const bool has_failed =
         podnet_open_socket(NETLINK_ROUTE, &host, error) < 0 ||
         enter_linked_namespace(host, name, ip, error) < 0 ||
@@ -145,7 +146,7 @@ int podnet_local_disconnect(const char *node, struct error *error)
 {
     char name[IFNAMSIZ];
     struct nl_sock *host;
-    snprintf(name, sizeof(name), LOCAL_LINK_FORMAT, node);
+    TEXT_FORMAT(name, LOCAL_LINK_FORMAT, node);
     if (podnet_open_socket(NETLINK_ROUTE, &host, error) < 0)
         return -1;
     const int result = podnet_remove_link(host, name, error);

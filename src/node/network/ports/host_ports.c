@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "network/dns_port.h"
 #include "nft.h"
 #include "os/clock.h"
@@ -282,8 +283,8 @@ void podnet_review_ports(struct podnet *podnet, struct podnet_ports_review *revi
 
 void podnet_name_owner(struct port_owner *owner, const char *namespace_name)
 {
-    (void)snprintf(owner->namespace_name, sizeof(owner->namespace_name), "%s",
-                   namespace_name != NULL && namespace_name[0] != '\0' ? namespace_name : "-");
+    TEXT_COPY(owner->namespace_name,
+              namespace_name != NULL && namespace_name[0] != '\0' ? namespace_name : "-");
 }
 
 /* ---- Pods */

@@ -193,7 +193,7 @@ void port_table_next_idle(const struct port_table *table, char name[static PODNE
             (next == NULL || strcmp(owner->namespace_name, next) < 0))
             next = owner->namespace_name;
     }
-    (void)snprintf(name, PODNET_NAMESPACE_BYTES, "%s", next != NULL ? next : "");
+    snprintf(name, PODNET_NAMESPACE_BYTES, "%s", next != NULL ? next : "");
 }
 
 size_t port_table_count_of(const struct port_table *table, const char *namespace_name)

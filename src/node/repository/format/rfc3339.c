@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 
 #define SECONDS_MIN (-62167219200) /* 0000-01-01T00:00:00Z */
 #define SECONDS_MAX 253402300799   /* 9999-12-31T23:59:59Z */
@@ -13,10 +14,9 @@ struct rfc3339_text rfc3339_text(struct timespec time)
     struct tm utc;
     time_t seconds = time.tv_sec < SECONDS_MIN ? SECONDS_MIN : time.tv_sec;
     seconds = seconds > SECONDS_MAX ? SECONDS_MAX : seconds;
-    (void)gmtime_r(&seconds, &utc);
-    (void)snprintf(text.text, sizeof(text.text), "%04d-%02d-%02dT%02d:%02d:%02d.%09ldZ",
-                   utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min,
-                   utc.tm_sec, time.tv_nsec);
+    gmtime_r(&seconds, &utc);
+    TEXT_FORMAT(text.text, "%04d-%02d-%02dT%02d:%02d:%02d.%09ldZ", utc.tm_year + 1900,
+                utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec, time.tv_nsec);
     return text;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -31,7 +32,7 @@ static int open_parent(const struct directory *directory, const char *path, bool
     int fd = open_beneath(directory->fd, ".", O_DIRECTORY);
     for (const char *slash; fd >= 0 && (slash = strchr(path, '/')) != NULL; path = slash + 1) {
         char name[STORAGE_FILE_PATH_BYTES];
-        (void)snprintf(name, sizeof(name), "%.*s", (int)(slash - path), path);
+        TEXT_FORMAT(name, "%.*s", (int)(slash - path), path);
         int below = open_beneath(fd, name, O_DIRECTORY);
         if (below < 0 && errno == ENOENT && may_create &&
             (mkdirat(fd, name, 0700) == 0 || errno == EEXIST) && fsync(fd) == 0)
@@ -93,7 +94,7 @@ static int write_atomically(int dir_fd, const char *name, struct bytes contents)
     char temporary[sizeof(TEMPORARY_PREFIX) + 16];
     uint64_t random = 0;
     randombytes_buf(&random, sizeof(random));
-    (void)snprintf(temporary, sizeof(temporary), TEMPORARY_PREFIX "%016" PRIx64, random);
+    TEXT_FORMAT(temporary, TEMPORARY_PREFIX "%016" PRIx64, random);
     int fd = openat(dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return -1;
@@ -136,7 +137,7 @@ static int visit_entry(int dir_fd, const char *prefix, const char *name,
 {
     struct stat status;
     char path[2 * (NAME_MAX + 1)];
-    (void)snprintf(path, sizeof(path), "%s%s", prefix, name);
+    TEXT_FORMAT(path, "%s%s", prefix, name);
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : error_set_errno(error, errno, "cannot list %s", listing->path);
     const struct storage_entry entry = {.name = path,
@@ -155,7 +156,7 @@ static int list_one(const struct directory *directory, const char *prefix,
                     const struct storage_listing *listing, struct error *error)
 {
     char path[STORAGE_FILE_PATH_BYTES + NAME_MAX + 4];
-    (void)snprintf(path, sizeof(path), "./%s/%s", listing->path, prefix);
+    TEXT_FORMAT(path, "./%s/%s", listing->path, prefix);
     int fd = open_beneath(directory->fd, path, O_DIRECTORY), result = 0;
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
     if (dir == NULL) {
@@ -172,7 +173,7 @@ static int list_one(const struct directory *directory, const char *prefix,
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             result = visit_entry(fd, prefix, entry->d_name, listing, error);
     }
-    (void)closedir(dir);
+    closedir(dir);
     return result;
 }
 
@@ -185,7 +186,7 @@ static int list_subdirectory(void *context, const struct storage_entry *entry, s
 {
     const struct nested_listing *nested = context;
     char prefix[NAME_MAX + 2];
-    (void)snprintf(prefix, sizeof(prefix), "%s/", entry->name);
+    TEXT_FORMAT(prefix, "%s/", entry->name);
     return entry->is_directory ? list_one(nested->directory, prefix, nested->listing, error) : 0;
 }
 

@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/cipher.h"
 #include "http/client.h"
 #include "repository/s3.h"
@@ -92,11 +93,9 @@ static int perform(struct s3 *s3, const struct request *request, struct error *e
     struct http_url url = s3->url;
     const char *bucket = s3->url.target;
     if (request->query != NULL)
-        (void)snprintf(url.target, sizeof(url.target), "%s?%s", bucket[0] != '\0' ? bucket : "/",
-                       request->query);
+        TEXT_FORMAT(url.target, "%s?%s", bucket[0] != '\0' ? bucket : "/", request->query);
     else
-        (void)snprintf(url.target, sizeof(url.target), "%s/%s%s", bucket, s3->prefix,
-                       request->path);
+        TEXT_FORMAT(url.target, "%s/%s%s", bucket, s3->prefix, request->path);
     unsigned int attempts_max = s3->is_down || request->is_cleanup ? 1 : ATTEMPTS_MAX;
     for (unsigned int count = 1;; count++) {
         if (!request->is_cleanup && storage_check_cancelled(&s3->storage, error) < 0)
@@ -129,7 +128,6 @@ static int s3_write(struct storage *storage, const char *path, struct bytes cont
                     bool may_use_reserve, struct error *error)
 {
     const struct request request = {.method = "PUT", .path = path, .body = contents};
-    (void)may_use_reserve;
     return perform((struct s3 *)storage, &request, error);
 }
 
@@ -173,8 +171,7 @@ static int s3_list(struct storage *storage, const struct storage_listing *listin
     char prefix[sizeof(s3->prefix) + STORAGE_FILE_PATH_BYTES];
     buf_auto_t token = {.limit_bytes = S3_TOKEN_BYTES_MAX};
     int result = 0;
-    (void)snprintf(prefix, sizeof(prefix), "%s%s%s", s3->prefix, listing->path,
-                   listing->path[0] != '\0' ? "/" : "");
+    TEXT_FORMAT(prefix, "%s%s%s", s3->prefix, listing->path, listing->path[0] != '\0' ? "/" : "");
     for (size_t page = 0; result == 0 && (page == 0 || token.size_bytes > 0); page++)
         result = page < PAGES_MAX
                      ? list_page(s3, listing, prefix, &token, error)
@@ -242,8 +239,8 @@ static int set_location(struct s3 *s3, const struct storage_s3_options *options,
     if (strlen(prefix) > PREFIX_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "the S3 prefix is longer than %d bytes",
                          PREFIX_BYTES_MAX);
-    (void)snprintf(s3->prefix, sizeof(s3->prefix), "%s%s", prefix, prefix[0] != '\0' ? "/" : "");
-    (void)snprintf(s3->url.target, sizeof(s3->url.target), "/%s", bucket);
+    TEXT_FORMAT(s3->prefix, "%s%s", prefix, prefix[0] != '\0' ? "/" : "");
+    TEXT_FORMAT(s3->url.target, "/%s", bucket);
     return 0;
 }
 

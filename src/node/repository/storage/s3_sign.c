@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "format/id.h"
 #include "repository/s3.h"
 
@@ -66,7 +67,7 @@ static void authorize(const struct s3_credentials *credentials, const char *time
 {
     char date[sizeof("20060102")], signature[2 * crypto_auth_hmacsha256_BYTES + 1];
     buf_auto_t key = BUF_INIT, scope = BUF_INIT, text = BUF_INIT;
-    (void)snprintf(date, sizeof(date), "%.8s", time);
+    TEXT_FORMAT(date, "%.8s", time);
     buf_printf(&scope, "%s/%s/s3/aws4_request", date, credentials->region);
     buf_printf(&text, ALGORITHM "\n%s\n%s\n%s", time, buf_text(&scope), request_hash);
     buf_printf(&key, "AWS4%s", credentials->secret_access_key);
@@ -87,7 +88,7 @@ void s3_sign(const struct s3_credentials *credentials, const struct s3_signed_re
     struct signed_headers signed_headers = {.lines = headers};
     const struct id body_id = id_of(request->body);
     const struct id_text body_hash = id_text(&body_id);
-    (void)strftime(time, sizeof(time), "%Y%m%dT%H%M%SZ", gmtime_r(&request->now, &utc));
+    strftime(time, sizeof(time), "%Y%m%dT%H%M%SZ", gmtime_r(&request->now, &utc));
     if (request->body.size_bytes > 0)
         add_md5(&signed_headers, request->body);
     add_header(&signed_headers, "host", request->authority);

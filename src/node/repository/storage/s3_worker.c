@@ -75,7 +75,6 @@ static int fail_with_connection(struct error *error)
 static int put_listed_entry(void *context, const struct storage_entry *entry, struct error *error)
 {
     const struct listed_entry listed = {entry->is_directory, entry->size_bytes, entry->modified_ms};
-    (void)error;
     buf_append(context, &listed, sizeof(listed));
     buf_append(context, entry->name, strlen(entry->name) + 1);
     return 0;

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "format/json_scan.h"
 #include "format/rfc3339.h"
 #include "repository/s3.h"
@@ -26,12 +27,12 @@ static struct bytes after(struct bytes xml, const uint8_t *at)
 static bool next_element(struct bytes *xml, const char *name, struct bytes *ret_contents)
 {
     char tag[64];
-    (void)snprintf(tag, sizeof(tag), "<%s>", name);
+    TEXT_FORMAT(tag, "<%s>", name);
     const uint8_t *start = find(*xml, tag);
     if (start == NULL)
         return false;
     start += strlen(tag);
-    (void)snprintf(tag, sizeof(tag), "</%s>", name);
+    TEXT_FORMAT(tag, "</%s>", name);
     const uint8_t *end = find(after(*xml, start), tag);
     if (end == NULL)
         return false;

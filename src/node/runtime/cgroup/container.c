@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "device_filter.h"
 #include "groups_internal.h"
 #include "limits.h"
@@ -27,7 +28,7 @@ void groups_try_device_filter(struct groups *groups)
                   "neither cgroup v2 nor the devices controller is mounted");
         return;
     }
-    snprintf(path, sizeof(path), "%s/%s", groups->unified, groups->pods);
+    TEXT_FORMAT(path, "%s/%s", groups->unified, groups->pods);
     groups->filters_devices = device_filter_try(path, &groups->no_device_filter) == 0;
 }
 
@@ -54,7 +55,7 @@ static int filter_devices(const struct groups *groups, const char *name,
     char path[GROUPS_NAME_BYTES_MAX + 600];
     if (!groups->filters_devices || container->privileged)
         return 0;
-    snprintf(path, sizeof(path), "%s/%s", groups->unified, name);
+    TEXT_FORMAT(path, "%s/%s", groups->unified, name);
     return device_filter_attach(path, rules, device_rules_of(container, rules), error);
 }
 

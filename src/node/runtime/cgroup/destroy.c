@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "freezer.h"
 #include "groups_internal.h"
 #include "kill.h"
@@ -27,7 +28,7 @@ const char *groups_any_mount(const struct groups *groups)
 static void kill_group(const struct groups *groups, const char *name)
 {
     char path[GROUPS_PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(groups), name);
+    TEXT_FORMAT(path, "%s/%s", groups_any_mount(groups), name);
     groups_kill(path, name);
 }
 
@@ -37,7 +38,7 @@ int groups_kill_pod(const struct groups *groups, const char *pod_id)
     if (!groups->is_open || groups->hierarchies_count == 0)
         return -1;
     groups_name(groups, pod_id, NULL, name);
-    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(groups), name);
+    TEXT_FORMAT(path, "%s/%s", groups_any_mount(groups), name);
     const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) /* Without file descriptors, the cgroup would seem empty. */
         return errno == ENOENT ? 0 : -1;
@@ -77,7 +78,7 @@ static bool remove_by_library(const struct group_hierarchy *hierarchy, const cha
     if (group != NULL && cgroup_add_controller(group, hierarchy->controller) != NULL)
         (void)cgroup_delete_cgroup_ext(group, CGFLAG_DELETE_EMPTY_ONLY);
     cgroup_free(&group);
-    snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+    TEXT_FORMAT(path, "%s/%s", hierarchy->mount, name);
     return access(path, F_OK) < 0;
 }
 
@@ -86,14 +87,14 @@ static bool remove_one(const struct group_hierarchy *hierarchy, const char *name
     char path[GROUPS_PATH_BYTES];
     if (!hierarchy->unmanaged)
         return remove_by_library(hierarchy, name);
-    snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+    TEXT_FORMAT(path, "%s/%s", hierarchy->mount, name);
     return rmdir(path) == 0 || errno == ENOENT;
 }
 
 static void remove_below(struct remove_walk *walk)
 {
     char path[GROUPS_PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/%s", walk->hierarchy->mount, walk->name);
+    TEXT_FORMAT(path, "%s/%s", walk->hierarchy->mount, walk->name);
     struct stat status;
     if (stat(path, &status) < 0)
         return;
@@ -109,7 +110,7 @@ static bool remove_group(const struct groups *groups, const char *name)
     bool busy = false;
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         struct remove_walk walk = {.hierarchy = &groups->hierarchies[i]};
-        snprintf(walk.name, sizeof(walk.name), "%s", name);
+        TEXT_COPY(walk.name, name);
         remove_below(&walk);
         busy = busy || walk.busy;
     }
@@ -136,7 +137,7 @@ int groups_remove_all(struct groups *groups)
     if (!remove_group(groups, name))
         return 1;
     /* Remove empty ancestors. One that other agents also use is not empty, so it stays. */
-    snprintf(name, sizeof(name), "%s", groups->pods);
+    TEXT_COPY(name, groups->pods);
     for (;;) {
         for (unsigned i = 0; i < groups->hierarchies_count; i++)
             (void)remove_one(&groups->hierarchies[i], name);
@@ -198,7 +199,7 @@ void groups_each_pod(const struct groups *groups, void (*each)(void *user, const
     struct pod_walk walk = {each, user};
     char path[GROUPS_PATH_BYTES];
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
-        snprintf(path, sizeof(path), "%s/%s", groups->hierarchies[i].mount, groups->pods);
+        TEXT_FORMAT(path, "%s/%s", groups->hierarchies[i].mount, groups->pods);
         groups_each_child(path, pass_pod, &walk);
     }
 }

@@ -41,9 +41,9 @@ size_t device_rules_of(const struct runtime_container *container, struct device_
 static void number_text(uint32_t number, char text[static 12])
 {
     if (number == DEVICE_ANY)
-        (void)snprintf(text, 12, "*");
+        snprintf(text, 12, "*");
     else
-        (void)snprintf(text, 12, "%u", number);
+        snprintf(text, 12, "%u", number);
 }
 
 void device_rule_text(const struct device_rule *rule, char text[static DEVICE_RULE_TEXT_BYTES])
@@ -51,10 +51,10 @@ void device_rule_text(const struct device_rule *rule, char text[static DEVICE_RU
     char major[12], minor[12];
     number_text(rule->major, major);
     number_text(rule->minor, minor);
-    (void)snprintf(text, DEVICE_RULE_TEXT_BYTES, "%c %s:%s %s%s%s", rule->block ? 'b' : 'c', major,
-                   minor, (rule->access & BPF_DEVCG_ACC_READ) ? "r" : "",
-                   (rule->access & BPF_DEVCG_ACC_WRITE) ? "w" : "",
-                   (rule->access & BPF_DEVCG_ACC_MKNOD) ? "m" : "");
+    snprintf(text, DEVICE_RULE_TEXT_BYTES, "%c %s:%s %s%s%s", rule->block ? 'b' : 'c', major, minor,
+             (rule->access & BPF_DEVCG_ACC_READ) ? "r" : "",
+             (rule->access & BPF_DEVCG_ACC_WRITE) ? "w" : "",
+             (rule->access & BPF_DEVCG_ACC_MKNOD) ? "m" : "");
 }
 
 /* Register assignments. BPF_REG_1 holds the context at first and is then a scratch register. */

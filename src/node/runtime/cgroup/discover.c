@@ -8,6 +8,7 @@
 #include <sys/vfs.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "groups_internal.h"
 
 /* Controllers in which pods get their own cgroups. For other controllers, pods stay in the shim's
@@ -29,8 +30,8 @@ static void add_unmanaged(struct groups *groups, const struct mntent *entry, boo
         return;
     struct group_hierarchy *hierarchy = &groups->hierarchies[groups->hierarchies_count++];
     *hierarchy = (struct group_hierarchy){.v2 = v2, .used = v2, .unmanaged = true};
-    snprintf(hierarchy->controller, sizeof(hierarchy->controller), "%s", v2 ? "unified" : "named");
-    snprintf(hierarchy->mount, sizeof(hierarchy->mount), "%s", entry->mnt_dir);
+    TEXT_COPY(hierarchy->controller, v2 ? "unified" : "named");
+    TEXT_COPY(hierarchy->mount, entry->mnt_dir);
 }
 
 /* Adds the hierarchies that libcgroup omits: v2 without controllers, and name=systemd. The shim
@@ -45,7 +46,7 @@ static void find_unlisted(struct groups *groups)
     while (getmntent_r(mounts, &entry, buffer, (int)sizeof(buffer)) != NULL) {
         bool v2 = strcmp(entry.mnt_type, "cgroup2") == 0;
         if (v2 && groups->unified[0] == 0) {
-            snprintf(groups->unified, sizeof(groups->unified), "%s", entry.mnt_dir);
+            TEXT_COPY(groups->unified, entry.mnt_dir);
             add_unmanaged(groups, &entry, true);
         } else if (strcmp(entry.mnt_type, "cgroup") == 0 && hasmntopt(&entry, "name") != NULL) {
             add_unmanaged(groups, &entry, false);
@@ -66,8 +67,8 @@ static void add_hierarchy(struct groups *groups, const struct cgroup_mount_point
     struct group_hierarchy *hierarchy = &groups->hierarchies[groups->hierarchies_count++];
     *hierarchy =
         (struct group_hierarchy){.v2 = v2, .used = string_in_list(info->name, controllers_used)};
-    snprintf(hierarchy->controller, sizeof(hierarchy->controller), "%s", info->name);
-    snprintf(hierarchy->mount, sizeof(hierarchy->mount), "%s", info->path);
+    TEXT_COPY(hierarchy->controller, info->name);
+    TEXT_COPY(hierarchy->mount, info->path);
 }
 
 int groups_discover(struct groups *groups, struct error *error)
@@ -103,14 +104,12 @@ int groups_discover(struct groups *groups, struct error *error)
  * static link. Their only caller is the loader of cgconfig.conf, which Shoal does not use. */
 int cgroup_set_default_scope_opts(struct cgroup_systemd_scope_opts *options)
 {
-    (void)options;
     return ECGROUPNOTCOMPILED;
 }
 
 int cgroup_create_scope(const char *scope, const char *slice,
                         const struct cgroup_systemd_scope_opts *options)
 {
-    (void)scope, (void)slice, (void)options;
     return ECGROUPNOTCOMPILED;
 }
 #endif

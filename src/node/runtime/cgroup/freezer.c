@@ -7,6 +7,7 @@
 
 #include <sys/syscall.h>
 
+#include "base/text.h"
 #include "kill.h"
 #include "os/file.h"
 
@@ -32,7 +33,7 @@ int freezer_set(const char *path, bool frozen)
 static bool is_in_vfork(long thread)
 {
     char path[64], text[32];
-    snprintf(path, sizeof(path), "/proc/%ld/syscall", thread);
+    TEXT_FORMAT(path, "/proc/%ld/syscall", thread);
     long number = file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? atol(text) : -1;
 #ifdef SYS_vfork
     if (number == SYS_vfork)
@@ -45,7 +46,7 @@ static bool is_in_vfork(long thread)
 static bool is_thread_busy(long thread)
 {
     char path[64], text[256];
-    snprintf(path, sizeof(path), "/proc/%ld/stat", thread);
+    TEXT_FORMAT(path, "/proc/%ld/stat", thread);
     const char *name_end =
         file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strrchr(text, ')') : NULL;
     return name_end != NULL && (strncmp(name_end, ") R", 3) == 0 ||
@@ -61,7 +62,7 @@ static void search_container(void *user, const char *name)
 {
     struct thread_search *search = user;
     char file[FILE_PATH_BYTES + 256], line[32];
-    snprintf(file, sizeof(file), "%s/%s/cgroup.threads", search->pod_path, name);
+    TEXT_FORMAT(file, "%s/%s/cgroup.threads", search->pod_path, name);
     FILE *threads = fopen(file, "re");
     if (threads == NULL)
         return;

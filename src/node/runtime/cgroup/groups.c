@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "groups_internal.h"
 #include "os/file.h"
@@ -61,7 +62,7 @@ static int create_unmanaged(const struct groups *groups, const char *name, enum 
         char path[GROUPS_NAME_BYTES_MAX + sizeof(hierarchy->mount) + 2];
         if (!hierarchy->unmanaged || !in_scope(hierarchy, scope))
             continue;
-        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+        TEXT_FORMAT(path, "%s/%s", hierarchy->mount, name);
         if (fs_create_dirs(path, 0755) < 0)
             return error_set_errno(error, errno, "cannot set up cgroup %s", path);
     }
@@ -84,7 +85,7 @@ static int write_lines(const struct group_hierarchy *hierarchy, const char *name
             continue;
         struct limit_value value = values[i];
         char path[PATH_MAX], *rest;
-        snprintf(path, sizeof(path), "%s/%s/%s", hierarchy->mount, name, value.file);
+        TEXT_FORMAT(path, "%s/%s/%s", hierarchy->mount, name, value.file);
         for (char *line = strtok_r(value.text, "\n", &rest); line != NULL;
              line = strtok_r(NULL, "\n", &rest))
             if (file_write_setting(path, line) < 0)
@@ -134,23 +135,23 @@ int groups_fill_cpuset(const char *mount, const char *name, struct error *error)
     char above[GROUPS_NAME_BYTES_MAX + 512];
     char path[GROUPS_NAME_BYTES_MAX + 600];
     char text[4096];
-    snprintf(above, sizeof(above), "%s", mount);
+    TEXT_COPY(above, mount);
     for (const char *at = name; *at != 0; at += strspn(at, "/")) {
         at += strcspn(at, "/");
-        snprintf(directory, sizeof(directory), "%s/%.*s", mount, (int)(at - name), name);
+        TEXT_FORMAT(directory, "%s/%.*s", mount, (int)(at - name), name);
         for (size_t i = 0; i < 2; i++) {
-            snprintf(path, sizeof(path), "%s/%s", directory, names[i]);
+            TEXT_FORMAT(path, "%s/%s", directory, names[i]);
             if (file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 && text[0] != '\n')
                 continue;
             char from[GROUPS_NAME_BYTES_MAX + 600];
-            snprintf(from, sizeof(from), "%s/%s", above, names[i]);
+            TEXT_FORMAT(from, "%s/%s", above, names[i]);
             if (file_read_string(AT_FDCWD, from, text, sizeof(text)) <= 0 ||
                 file_write_setting(path, text) < 0)
                 return error_set_errno(error, errno, "%s", path);
         }
-        snprintf(above, sizeof(above), "%s", directory);
+        TEXT_COPY(above, directory);
     }
-    snprintf(path, sizeof(path), "%s/cgroup.clone_children", directory);
+    TEXT_FORMAT(path, "%s/cgroup.clone_children", directory);
     if (file_write_setting(path, "1") < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
@@ -162,16 +163,16 @@ static int enable_below(const char *directory, const char *controller, struct er
     char path[GROUPS_NAME_BYTES_MAX + 600];
     char text[4096];
     char word[72];
-    snprintf(path, sizeof(path), "%s/cgroup.subtree_control", directory);
+    TEXT_FORMAT(path, "%s/cgroup.subtree_control", directory);
     if (file_read_string(AT_FDCWD, path, text + 1, sizeof(text) - 2) < 0)
         return error_set_errno(error, errno, "%s", path);
     text[0] = ' ';
     text[strcspn(text, "\n")] = 0;
     strcat(text, " ");
-    snprintf(word, sizeof(word), " %s ", controller);
+    TEXT_FORMAT(word, " %s ", controller);
     if (strstr(text, word) != NULL)
         return 0;
-    snprintf(word, sizeof(word), "+%s", controller);
+    TEXT_FORMAT(word, "+%s", controller);
     if (file_write_setting(path, word) == 0)
         return 0;
     error_set_errno(error, errno, "cannot enable the %s controller in %s", controller, directory);
@@ -185,12 +186,12 @@ int groups_enable_down_to(const char *mount, const char *name, const char *contr
                           struct error *error)
 {
     char directory[GROUPS_NAME_BYTES_MAX + 600];
-    snprintf(directory, sizeof(directory), "%s", mount);
+    TEXT_COPY(directory, mount);
     for (const char *at = name; enable_below(directory, controller, error) == 0;) {
         if (*at == 0)
             return 0;
         at += strcspn(at, "/");
-        snprintf(directory, sizeof(directory), "%s/%.*s", mount, (int)(at - name), name);
+        TEXT_FORMAT(directory, "%s/%.*s", mount, (int)(at - name), name);
         at += strspn(at, "/");
         if (fs_create_dirs(directory, 0755) < 0)
             return error_set_errno(error, errno, "cgroup %s", directory);
@@ -234,8 +235,8 @@ int groups_init(struct groups *groups, const char *parent, const struct groups_l
     if (!parent_is_sane(parent))
         return error_set(error, ERROR_INVALID, "cgroup parent \"%s\" must be a relative path",
                          parent);
-    snprintf(groups->parent, sizeof(groups->parent), "%s", parent);
-    snprintf(groups->pods, sizeof(groups->pods), "%s/pods", parent);
+    TEXT_COPY(groups->parent, parent);
+    TEXT_FORMAT(groups->pods, "%s/pods", parent);
     return 0;
 }
 
@@ -243,12 +244,12 @@ bool groups_exist(const struct groups *groups)
 {
     static const char root[] = "/sys/fs/cgroup";
     char path[GROUPS_NAME_BYTES_MAX + NAME_MAX + 32];
-    snprintf(path, sizeof(path), "%s/%s", root, groups->parent);
+    TEXT_FORMAT(path, "%s/%s", root, groups->parent);
     bool left = access(path, F_OK) == 0;
     DIR *dir = opendir(root);
     struct dirent *entry;
     while (!left && dir != NULL && (entry = readdir(dir)) != NULL) {
-        snprintf(path, sizeof(path), "%s/%s/%s", root, entry->d_name, groups->parent);
+        TEXT_FORMAT(path, "%s/%s/%s", root, entry->d_name, groups->parent);
         left = entry->d_type == DT_DIR && access(path, F_OK) == 0;
     }
     if (dir != NULL)
@@ -265,9 +266,9 @@ static int limit_pods(const struct groups *groups, const char *controller, const
         char text[32];
         if (strcmp(hierarchy->controller, controller) != 0)
             continue;
-        snprintf(path, sizeof(path), "%s/%s/%s", hierarchy->mount, groups->pods,
-                 hierarchy->v2 ? v2_file : v1_file);
-        snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
+        TEXT_FORMAT(path, "%s/%s/%s", hierarchy->mount, groups->pods,
+                    hierarchy->v2 ? v2_file : v1_file);
+        TEXT_FORMAT(text, "%llu", (unsigned long long)value);
         /* Ignore EBUSY, which v1 returns if usage already exceeds the limit, so that pods can still
          * run. */
         if (file_write_setting(path, text) < 0 && errno != EBUSY)
@@ -364,12 +365,12 @@ static void collect_paths(const struct groups *groups, struct arena *arena, cons
     char path[GROUPS_NAME_BYTES_MAX + 600];
     *ret_cgroups = (struct launch_cgroups){.unified = NULL};
     if (groups->unified[0] != 0) {
-        snprintf(path, sizeof(path), "%s/%s", groups->unified, name);
+        TEXT_FORMAT(path, "%s/%s", groups->unified, name);
         ret_cgroups->unified = arena_text(arena, path);
     }
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+        TEXT_FORMAT(path, "%s/%s", hierarchy->mount, name);
         /* Only some containers have a hugetlb cgroup (huge_pages.c). */
         const bool is_optional = strcmp(hierarchy->controller, "hugetlb") == 0;
         bool seen = hierarchy->v2 ||
@@ -393,7 +394,7 @@ void groups_paths(const struct groups *groups, struct arena *arena, const char *
     collect_paths(groups, arena, name, GROUPS_USED, ret_cgroups);
     if (leaf == NULL && ret_cgroups->unified != NULL) {
         char path[GROUPS_NAME_BYTES_MAX + 600];
-        snprintf(path, sizeof(path), "%s/_pause", ret_cgroups->unified);
+        TEXT_FORMAT(path, "%s/_pause", ret_cgroups->unified);
         ret_cgroups->unified = arena_text(arena, path);
     }
 }
@@ -424,7 +425,7 @@ int groups_create_exec(const struct groups *groups, struct arena *arena, const c
     if (mount == NULL)
         return 0;
     groups_name(groups, pod_id, leaf, name);
-    snprintf(path, sizeof(path), "%s/%s/exec.%s", mount, name, what);
+    TEXT_FORMAT(path, "%s/%s/exec.%s", mount, name, what);
     if (mkdir(path, 0755) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cgroup %s", path);
     *ret_own = arena_text(arena, path);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/fs.h"
 #include "groups_internal.h"
 #include "os/file.h"
@@ -26,7 +27,7 @@ size_t runtime_host_huge_pages(struct runtime_huge_pages ret_pools[static RUNTIM
          count < RUNTIME_PAGE_SIZES_MAX && (entry = readdir(dir)) != NULL;) {
         char path[sizeof(entry->d_name) + 16], text[32];
         uint64_t page_kib = 0;
-        (void)snprintf(path, sizeof(path), "%s/nr_hugepages", entry->d_name);
+        TEXT_FORMAT(path, "%s/nr_hugepages", entry->d_name);
         if (sscanf(entry->d_name, "hugepages-%" SCNu64, &page_kib) != 1 ||
             file_read_string(dirfd(dir), path, text, sizeof(text)) <= 0)
             continue;
@@ -34,7 +35,7 @@ size_t runtime_host_huge_pages(struct runtime_huge_pages ret_pools[static RUNTIM
             .page_bytes = page_kib << 10, .bytes = strtoull(text, NULL, 10) * (page_kib << 10)};
         count += ret_pools[count].bytes > 0;
     }
-    (void)closedir(dir);
+    closedir(dir);
     return count;
 }
 
@@ -46,11 +47,10 @@ static int write_huge_limit(const char *directory, bool v2, uint64_t page_bytes,
     static const char *const counters[] = {"", "rsvd."};
     const int shift = page_bytes >= 1 << 30 ? 30 : page_bytes >= 1 << 20 ? 20 : 10;
     char path[FS_PATH_BYTES_MAX], text[32];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, limit_bytes);
+    TEXT_FORMAT(text, "%" PRIu64, limit_bytes);
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
-        (void)snprintf(path, sizeof(path), "%s/hugetlb.%" PRIu64 "%cB.%s%s", directory,
-                       page_bytes >> shift, "KMG"[shift / 10 - 1], counters[i],
-                       v2 ? "max" : "limit_in_bytes");
+        TEXT_FORMAT(path, "%s/hugetlb.%" PRIu64 "%cB.%s%s", directory, page_bytes >> shift,
+                    "KMG"[shift / 10 - 1], counters[i], v2 ? "max" : "limit_in_bytes");
         /* EBUSY: the pod started without a limit, and already uses more. */
         if (file_write_setting(path, text) < 0 && errno != EBUSY)
             return error_set_errno(error, errno, "cannot limit huge pages in %s", path);
@@ -83,12 +83,12 @@ int groups_limit_huge_pages(const struct groups *groups, const struct runtime_po
             return error_set_errno(error, errno, "cannot set up cgroup %s", own);
     } else if (enable_hugetlb(groups, pod->id)) {
         groups_name(groups, pod->id, leaf, name);
-        (void)snprintf(own, sizeof(own), "%s/%s", groups->unified, name);
+        TEXT_FORMAT(own, "%s/%s", groups->unified, name);
     } else {
         return 0;
     }
     /* The pod needs a limit too, because its files and segments outlast its containers. */
-    (void)snprintf(parent, sizeof(parent), "%.*s", (int)(strrchr(own, '/') - own), own);
+    TEXT_FORMAT(parent, "%.*s", (int)(strrchr(own, '/') - own), own);
     for (size_t i = 0; i < count; i++) {
         const uint64_t page_bytes = pools[i].page_bytes;
         if (write_huge_limit(parent, v2, page_bytes, requests_huge_bytes(pod, page_bytes), error) <

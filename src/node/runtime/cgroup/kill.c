@@ -10,6 +10,7 @@
 #include <sys/pidfd.h>
 #include <sys/types.h>
 
+#include "base/text.h"
 #include "os/file.h"
 
 #define PROCS_MAX 65536
@@ -32,7 +33,7 @@ static bool still_member(pid_t pid, const char *name)
 {
     char path[64];
     char text[8192];
-    snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
+    TEXT_FORMAT(path, "/proc/%d/cgroup", (int)pid);
     return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 && strstr(text, name) != NULL;
 }
 
@@ -72,7 +73,7 @@ static void kill_child(void *user, const char *name)
 static void kill_below(struct kill_walk *walk)
 {
     char path[GROUPS_PATH_BYTES + 16];
-    snprintf(path, sizeof(path), "%s/cgroup.procs", walk->path);
+    TEXT_FORMAT(path, "%s/cgroup.procs", walk->path);
     FILE *procs = fopen(path, "re");
     char line[32];
     while (procs != NULL && walk->found < PROCS_MAX && fgets(line, sizeof(line), procs) != NULL) {
@@ -87,7 +88,7 @@ static void kill_below(struct kill_walk *walk)
 unsigned groups_signal(const char *path, const char *name, int signal)
 {
     struct kill_walk walk = {.name = name, .signal = signal};
-    snprintf(walk.path, sizeof(walk.path), "%s", path);
+    TEXT_COPY(walk.path, path);
     kill_below(&walk);
     return walk.found;
 }
@@ -95,7 +96,7 @@ unsigned groups_signal(const char *path, const char *name, int signal)
 void groups_kill(const char *path, const char *name)
 {
     char file[GROUPS_PATH_BYTES];
-    snprintf(file, sizeof(file), "%s/cgroup.kill", path);
+    TEXT_FORMAT(file, "%s/cgroup.kill", path);
     /* cgroup.kill is missing on cgroup v1 and before Linux 5.14. */
     if (file_write_setting(file, "1") < 0)
         (void)groups_signal(path, name, SIGKILL);

@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "common/fs.h"
 #include "groups_internal.h"
 #include "kill.h"
@@ -55,7 +56,7 @@ static int mount_as_root(const struct groups *groups, unsigned index, struct err
     for (unsigned i = 0; i < index; i++)
         if (strcmp(groups->hierarchies[i].mount, point) == 0)
             return 0;
-    snprintf(path, sizeof(path), "%s/%s", point, groups->parent);
+    TEXT_FORMAT(path, "%s/%s", point, groups->parent);
     fd_auto_t tree_fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
     if (tree_fd < 0 || umount2(point, MNT_DETACH) < 0 ||
         move_mount(tree_fd, "", AT_FDCWD, point, MOVE_MOUNT_F_EMPTY_PATH) < 0)
@@ -104,7 +105,7 @@ int runtime_nested_destroy(const char *cgroup, struct error *error)
     for (uint32_t ms = 0; ms < NESTED_EXIT_MS_MAX; ms += NESTED_POLL_MS) {
         if (groups_destroy_parent(&groups))
             return 0;
-        (void)usleep(NESTED_POLL_MS * 1000);
+        usleep(NESTED_POLL_MS * 1000);
     }
     return error_set(error, ERROR_UNAVAILABLE,
                      "processes in the cgroup %s did not exit after SIGKILL; reboot and try again",

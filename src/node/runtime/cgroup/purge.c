@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "groups_internal.h"
 #include "kill.h"
@@ -31,7 +32,7 @@ static void signal_container(void *user, const char *leaf)
     if (strcmp(leaf, "_pause") == 0)
         return;
     groups_name(&purge->groups, purge->pod_id, leaf, name);
-    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(&purge->groups), name);
+    TEXT_FORMAT(path, "%s/%s", groups_any_mount(&purge->groups), name);
     purge->remaining_count += groups_signal(path, name, purge->signal);
 }
 
@@ -40,8 +41,7 @@ static void signal_pod(void *user, const char *pod_id)
     struct purge *purge = user;
     char path[GROUPS_PATH_BYTES];
     purge->pod_id = pod_id;
-    snprintf(path, sizeof(path), "%s/%s/%s", groups_any_mount(&purge->groups), purge->groups.pods,
-             pod_id);
+    TEXT_FORMAT(path, "%s/%s/%s", groups_any_mount(&purge->groups), purge->groups.pods, pod_id);
     groups_each_child(path, signal_container, purge);
 }
 
@@ -51,7 +51,7 @@ static bool signal_containers(struct purge *purge, int signal)
     char path[GROUPS_PATH_BYTES];
     purge->signal = signal;
     purge->remaining_count = 0;
-    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(&purge->groups), purge->groups.pods);
+    TEXT_FORMAT(path, "%s/%s", groups_any_mount(&purge->groups), purge->groups.pods);
     groups_each_child(path, signal_pod, purge);
     return purge->remaining_count > 0;
 }
@@ -72,7 +72,7 @@ static bool destroy_all(struct purge *purge)
     if (purge->remaining_count > 0)
         return false;
     groups_shim_name(&purge->groups, name);
-    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(&purge->groups), name);
+    TEXT_FORMAT(path, "%s/%s", groups_any_mount(&purge->groups), name);
     groups_kill(path, name);
     return groups_remove_all(&purge->groups) == 0;
 }
@@ -83,11 +83,11 @@ static int stop_all(struct purge *purge, uint32_t grace_ms, struct error *error)
         return -1;
     (void)signal_containers(purge, SIGTERM);
     for (uint32_t ms = 0; ms < grace_ms && signal_containers(purge, 0); ms += POLL_MS)
-        (void)usleep(POLL_MS * 1000);
+        usleep(POLL_MS * 1000);
     for (uint32_t ms = 0; ms < KILL_MS; ms += POLL_MS) {
         if (destroy_all(purge))
             return 0;
-        (void)usleep(POLL_MS * 1000);
+        usleep(POLL_MS * 1000);
     }
     return error_set(error, ERROR_UNAVAILABLE,
                      "processes in the cgroup %s did not exit after SIGKILL; reboot and try again",

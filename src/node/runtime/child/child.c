@@ -35,7 +35,7 @@ static int begin(const struct launch_cgroups *cgroups, const struct child_fds *f
                  struct step_failure *failure)
 {
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
-    (void)umask(022);
+    umask(022);
     setup_close_others(fds);
     if (setsid() < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "setsid");

@@ -11,7 +11,6 @@
 
 static void print_note(void *user, const char *text)
 {
-    (void)user;
     (void)dprintf(STDERR_FILENO, "%s\n", text);
 }
 

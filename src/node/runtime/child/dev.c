@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/text.h"
 #include "mount_tree.h"
 #include "os/file.h"
 #include "os/user_namespace.h"
@@ -91,7 +92,7 @@ static const char *name_in(int dev_fd, const struct runtime_device *node)
     const char *name = node->path + strlen("/dev/");
     char directory[256];
     for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        (void)snprintf(directory, sizeof(directory), "%.*s", (int)(slash - name), name);
+        TEXT_FORMAT(directory, "%.*s", (int)(slash - name), name);
         (void)mkdirat(dev_fd, directory, 0755);
     }
     return name;
@@ -257,8 +258,8 @@ int setup_dev(const struct launch_container *launch, int root_fd, struct step_fa
     for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++)
         if (symlinkat(links[i].to, dev_fd, links[i].name) < 0 && errno != EEXIST)
             return step_fail(failure, STEP_DEV, errno, "/dev/%s", links[i].name);
-    (void)snprintf(options, sizeof(options), "newinstance,ptmxmode=0666,mode=0620,gid=%u",
-                   launch->users_base + TERMINALS_GROUP);
+    TEXT_FORMAT(options, "newinstance,ptmxmode=0666,mode=0620,gid=%u",
+                launch->users_base + TERMINALS_GROUP);
     if (mount_below(dev_fd, "pts", "devpts", MS_NOSUID | MS_NOEXEC, options, failure) < 0 ||
         mount_below(dev_fd, "mqueue", "mqueue", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL, failure) <
             0)

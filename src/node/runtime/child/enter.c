@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "setup.h"
 
@@ -12,7 +13,7 @@ int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *fai
 {
     for (size_t i = 0; i < cgroups->v1_count; i++) {
         char path[PATH_MAX];
-        snprintf(path, sizeof(path), "%s/tasks", cgroups->v1[i]);
+        TEXT_FORMAT(path, "%s/tasks", cgroups->v1[i]);
         if (file_write_setting(path, "0") < 0)
             return step_fail(failure, STEP_CGROUP, errno, "cannot join cgroup %s", cgroups->v1[i]);
     }
@@ -22,7 +23,7 @@ int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *fai
 int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
 {
     char text[16];
-    snprintf(text, sizeof(text), "%d", oom_score_adj);
+    TEXT_FORMAT(text, "%d", oom_score_adj);
     /* Ignore a permission error: going below the shim's score requires CAP_SYS_RESOURCE, which a
      * node in a container may lack. */
     if (file_write_setting("/proc/self/oom_score_adj", text) < 0 && errno != EACCES &&

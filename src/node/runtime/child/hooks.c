@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
 #include "policy/telling_line.h"
@@ -120,11 +121,11 @@ static int run_hook(const struct hook_caller *caller, const struct runtime_hook 
         return 0;
     char outcome[64];
     if (is_late)
-        snprintf(outcome, sizeof(outcome), "timed out after %u s", timeout_ms / 1000);
+        TEXT_FORMAT(outcome, "timed out after %u s", timeout_ms / 1000);
     else if (WIFSIGNALED(status))
-        snprintf(outcome, sizeof(outcome), "was killed by signal %d", WTERMSIG(status));
+        TEXT_FORMAT(outcome, "was killed by signal %d", WTERMSIG(status));
     else
-        snprintf(outcome, sizeof(outcome), "exited with code %d", WEXITSTATUS(status));
+        TEXT_FORMAT(outcome, "exited with code %d", WEXITSTATUS(status));
     return fail_with_output(hook, outcome, output_fd, failure);
 }
 

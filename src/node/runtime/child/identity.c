@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "runtime/root.h"
 #include "setup.h"
 #include "sys.h"
@@ -117,7 +118,7 @@ int setup_limits(const struct runtime_container *container, struct step_failure 
 int setup_keyring(const char *pod_id, struct step_failure *failure)
 {
     char name[64];
-    snprintf(name, sizeof(name), "_shoal.%s", pod_id);
+    TEXT_FORMAT(name, "_shoal.%s", pod_id);
     if (syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, name) < 0 && errno != ENOSYS)
         return step_fail(failure, STEP_KEYRING, errno, "%s", name);
     return 0;

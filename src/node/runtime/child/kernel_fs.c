@@ -6,6 +6,7 @@
 
 #include <sys/mount.h>
 
+#include "base/text.h"
 #include "mount_tree.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
@@ -47,7 +48,7 @@ static int mount_hierarchy(int root_fd, const struct launch_cgroup_mount *hierar
                            unsigned long flags, struct step_failure *failure)
 {
     char path[256];
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/%s", hierarchy->name);
+    TEXT_FORMAT(path, "/sys/fs/cgroup/%s", hierarchy->name);
     if (mount_on(root_fd, path, "cgroup", flags, hierarchy->options, STEP_SYS, failure) < 0)
         return -1;
     if (strchr(hierarchy->name, ',') == NULL)
@@ -56,7 +57,7 @@ static int mount_hierarchy(int root_fd, const struct launch_cgroup_mount *hierar
     char name[64];
     for (const char *at = hierarchy->name; *at != 0; at += strspn(at, ",")) {
         size_t length = strcspn(at, ",");
-        snprintf(name, sizeof(name), "%.*s", (int)length, at);
+        TEXT_FORMAT(name, "%.*s", (int)length, at);
         at += length;
         if (symlinkat(hierarchy->name, dir_fd, name) < 0 && errno != EEXIST) {
             step_fail(failure, STEP_SYS, errno, "/sys/fs/cgroup/%s", name);

@@ -11,6 +11,7 @@
 #include <sys/mman.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "setup.h"
 #include "sys.h"
 
@@ -89,7 +90,7 @@ void program_reset_signals(void)
     struct sigaction action = {.sa_handler = SIG_DFL};
     for (int number = 1; number < NSIG; number++)
         /* Harmlessly fails for SIGKILL, SIGSTOP and libc's signals. */
-        (void)sigaction(number, &action, NULL);
+        sigaction(number, &action, NULL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
@@ -166,11 +167,11 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
     if (filter_fd < 0)
         return step_fail(failure, STEP_SECCOMP, errno,
                          "cannot pass the seccomp filter to the container process");
-    snprintf(filter, sizeof(filter), "%d", filter_fd);
+    TEXT_FORMAT(filter, "%d", filter_fd);
     if (container->app_armor != NULL)
-        snprintf(profile, sizeof(profile), "exec %s", container->app_armor);
-    snprintf(error_fd, sizeof(error_fd), "%d", fds->error_fd);
-    snprintf(paths_count, sizeof(paths_count), "%zu", count);
+        TEXT_FORMAT(profile, "exec %s", container->app_armor);
+    TEXT_FORMAT(error_fd, "%d", fds->error_fd);
+    TEXT_FORMAT(paths_count, "%zu", count);
     argv[at++] = mem_strdup(how->with_init ? "init" : "exec");
     argv[at++] = error_fd;
     argv[at++] = filter;

@@ -9,6 +9,7 @@
 
 #include <sys/mount.h>
 
+#include "base/text.h"
 #include "mount_tree.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -18,7 +19,7 @@ static int mount_id(int fd)
 {
     char path[64], line[128];
     int id = -1;
-    (void)snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fdinfo/%d", fd);
     FILE *file = fopen(path, "re");
     while (file != NULL && id < 0 && fgets(line, sizeof(line), file) != NULL)
         (void)sscanf(line, "mnt_id: %d", &id);

@@ -15,6 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 
+#include "base/text.h"
 #include "child.h"
 #include "os/file.h"
 #include "setup.h"
@@ -50,7 +51,7 @@ static int set_sysctls(const struct launch_pod *launch, struct step_failure *fai
     for (size_t i = 0; i < launch->sysctls_count; i++) {
         const struct runtime_env *sysctl = &launch->sysctls[i];
         char path[256];
-        (void)snprintf(path, sizeof(path), "/proc/sys/%s", sysctl->name);
+        TEXT_FORMAT(path, "/proc/sys/%s", sysctl->name);
         for (char *c = path + strlen("/proc/sys/"); *c != '\0'; c++)
             *c = *c == '.' ? '/' : *c;
         int fd = open(path, O_WRONLY | O_CLOEXEC);

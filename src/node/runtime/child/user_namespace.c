@@ -13,6 +13,7 @@
 #include <sys/pidfd.h>
 #include <sys/wait.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "sys.h"
 
@@ -31,8 +32,8 @@ static _Noreturn void hold(int out_fd)
 static int write_map(const char *holder, const char *name, uint32_t base, uint32_t count)
 {
     char path[64], text[64];
-    (void)snprintf(path, sizeof(path), "/proc/%s/%s", holder, name);
-    (void)snprintf(text, sizeof(text), "0 %u %u", base, count);
+    TEXT_FORMAT(path, "/proc/%s/%s", holder, name);
+    TEXT_FORMAT(text, "0 %u %u", base, count);
     return file_write_setting(path, text);
 }
 
@@ -44,7 +45,7 @@ static int take_over(const char *holder, int pidfd, uint32_t base, uint32_t coun
         write_map(holder, "gid_map", base, count) < 0 ||
         (namespaces != 0 && setns(pidfd, (int)namespaces) < 0))
         return -1;
-    (void)snprintf(path, sizeof(path), "/proc/%s/ns/user", holder);
+    TEXT_FORMAT(path, "/proc/%s/ns/user", holder);
     return open(path, O_RDONLY | O_CLOEXEC);
 }
 

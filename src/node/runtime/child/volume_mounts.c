@@ -19,7 +19,7 @@
 static const char *target_of(const struct launch_pod *launch, const struct runtime_volume *volume,
                              char path[static PATH_MAX])
 {
-    (void)snprintf(path, PATH_MAX, "%s/%s", launch->volumes_dir, volume->name);
+    snprintf(path, PATH_MAX, "%s/%s", launch->volumes_dir, volume->name);
     return path;
 }
 
@@ -51,15 +51,14 @@ static void wait_for(pid_t pid, int fd, const char *title, struct step_failure *
     if (poll(&polled, 1, REMOTE_MS_MAX) == 0) {
         /* Do not wait: the process may be stuck in the kernel, and is reaped with the pod. */
         (void)kill(pid, SIGKILL);
-        (void)step_fail(failure, STEP_VOLUME, 0,
-                        "timed out after %d s mounting %s volumes: the server accepts connections "
-                        "but does not respond",
-                        REMOTE_MS_MAX / 1000, title);
+        step_fail(failure, STEP_VOLUME, 0,
+                  "timed out after %d s mounting %s volumes: the server accepts connections "
+                  "but does not respond",
+                  REMOTE_MS_MAX / 1000, title);
         return;
     }
     if (read(fd, failure, sizeof(*failure)) != (ssize_t)sizeof(*failure))
-        (void)step_fail(failure, STEP_VOLUME, 0, "the process that mounts %s volumes was killed",
-                        title);
+        step_fail(failure, STEP_VOLUME, 0, "the process that mounts %s volumes was killed", title);
     (void)waitpid(pid, NULL, 0);
 }
 
@@ -89,15 +88,14 @@ static int mount_remote(const struct launch_pod *launch, const char *title, int 
     *failure = (struct step_failure){.step = STEP_NONE};
     if (pid == 0) {
         if (node_net_fd >= 0 && setns(node_net_fd, CLONE_NEWNET) < 0)
-            (void)step_fail(failure, STEP_NAMESPACES, errno,
-                            "cannot enter the host network namespace");
+            step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the host network namespace");
         else
             (void)mount_each(launch, true, -1, failure);
         _exit(write(fds[1], failure, sizeof(*failure)) == (ssize_t)sizeof(*failure) ? 0 : 1);
     }
-    (void)close(fds[1]);
+    close(fds[1]);
     wait_for(pid, fds[0], title, failure);
-    (void)close(fds[0]);
+    close(fds[0]);
     return failure->step == STEP_NONE ? hold_remote(launch, failure) : -1;
 }
 

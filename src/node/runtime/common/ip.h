@@ -15,8 +15,8 @@ static inline const char *ip_format(const struct address *address,
     bool ipv4 = address_is_ipv4(address);
     text[0] = 0;
     if (address_is_set(address))
-        (void)inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? address->ip + 12 : address->ip, text,
-                        IP_TEXT_BYTES_MAX);
+        inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? address->ip + 12 : address->ip, text,
+                  IP_TEXT_BYTES_MAX);
     return text;
 }
 

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 
 /* Guards against PID reuse by checking that the process is in the pod's cgroup. */
@@ -18,11 +19,11 @@ int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
 {
     char path[64];
     char text[8192];
-    snprintf(path, sizeof(path), "/proc/%d/ns/net", (int)pause_pid);
+    TEXT_FORMAT(path, "/proc/%d/ns/net", (int)pause_pid);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open the pod's network namespace");
-    snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pause_pid);
+    TEXT_FORMAT(path, "/proc/%d/cgroup", (int)pause_pid);
     if (file_read_string(AT_FDCWD, path, text, sizeof(text)) <= 0 || strstr(text, pod_id) == NULL) {
         close(fd);
         return error_set(error, ERROR_NOT_FOUND, "the pod's pause process exited");

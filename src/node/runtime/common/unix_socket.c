@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "base/text.h"
 #include "os/file.h"
 
 #define BACKLOG 4
@@ -14,7 +15,7 @@
 static struct sockaddr_un address_of(int dir_fd, const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s", dir_fd, name);
+    TEXT_FORMAT(address.sun_path, "/proc/self/fd/%d/%s", dir_fd, name);
     return address;
 }
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
 #include "policy/telling_line.h"
@@ -41,7 +42,7 @@ static void finish(struct action_run *run, bool success, int exit_code, const ch
                                    .is_inconclusive = run->is_inconclusive};
     action_done_fn *done = run->done;
     void *user = run->user;
-    snprintf(result.message, sizeof(result.message), "%s", message);
+    TEXT_COPY(result.message, message);
     if (run->exec_preparing) { /* The worker's job still references `run`. */
         deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
         run->cancelled = true;
@@ -83,7 +84,7 @@ static void on_deadline(void *user)
         deadline_set(&runtime_of(run)->deadlines, &run->deadline, delay_ms);
         return;
     }
-    snprintf(message, sizeof(message), "no response within %u ms", run->timeout_ms);
+    TEXT_FORMAT(message, "no response within %u ms", run->timeout_ms);
     action_finish(run, false, message);
 }
 
@@ -184,7 +185,7 @@ struct action_run *action_start(struct managed_container *container, const char 
 static void on_exec_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct action_run *run = user;
-    (void)reply; /* The exec was accepted. Its exit arrives as an event. */
+    /* The exec was accepted. Its exit arrives as an event. */
     if (error != NULL)
         action_finish(run, false, error->message);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "cgroup/groups_internal.h"
 #include "child/setup.h"
 #include "child/user_namespace.h"
@@ -36,7 +37,7 @@ int runtime_join_container(struct runtime *runtime, const char *pod_id, struct a
     groups_leaf_name(leaf, sizeof(leaf), name, container_record(container)->attempt);
     groups_name(&runtime->groups, pod_id, leaf, cgroup);
     groups_paths(&runtime->groups, arena, pod_id, leaf, &cgroups);
-    (void)snprintf(scratch, sizeof(scratch), "c/%s/scratch", name);
+    TEXT_FORMAT(scratch, "c/%s/scratch", name);
     *ret_join = (struct runtime_join){
         .netns_fd = netns_fd,
         .cgroup = arena_text(arena, cgroup),

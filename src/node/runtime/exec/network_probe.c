@@ -13,6 +13,7 @@
 #include "action_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "common/ip.h"
 #include "common/netns.h"
@@ -78,8 +79,7 @@ static void on_query_done(void *user, enum tcp_outcome outcome, const void *resu
         follow_redirect(socket, reply);
         return;
     }
-    (void)snprintf(message, sizeof(message), "%.*s", (int)sizeof(message) - 1,
-                   reply != NULL ? reply->message : reason);
+    TEXT_FORMAT(message, "%.*s", (int)sizeof(message) - 1, reply != NULL ? reply->message : reason);
     utf8_repair(message);
     socket->run->http_status = reply != NULL ? reply->http_status : 0;
     socket->run->is_inconclusive = outcome == TCP_QUERY_INCONCLUSIVE;
@@ -114,8 +114,7 @@ static int write_request(const struct socket_run *socket, struct buf *request, s
     const struct runtime_action *action = socket->run->action;
     const struct http_url *url = &socket->chain.url;
     char authority[HTTP_AUTHORITY_BYTES_MAX];
-    (void)snprintf(authority, sizeof(authority), strchr(url->host, ':') ? "[%s]:%u" : "%s:%u",
-                   url->host, url->port);
+    TEXT_FORMAT(authority, strchr(url->host, ':') ? "[%s]:%u" : "%s:%u", url->host, url->port);
     if (action->kind == RUNTIME_ACTION_HTTP)
         write_http_request(socket, authority, request);
     else if (action->kind == RUNTIME_ACTION_GRPC)
@@ -207,7 +206,6 @@ void socket_start(struct action_run *run)
     run->socket = socket;
     url->tls = run->action->tls;
     url->port = run->action->port;
-    (void)snprintf(url->target, sizeof(url->target), "%s",
-                   run->action->path != NULL ? run->action->path : "/");
+    TEXT_COPY(url->target, run->action->path != NULL ? run->action->path : "/");
     start_query(socket);
 }

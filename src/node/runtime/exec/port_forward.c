@@ -38,8 +38,8 @@ void runtime_dial_close(struct runtime_dial *dial)
 /* Frees the dial, and explains `status` in `error`. */
 static int dial_fail(struct runtime_dial *dial, int status, struct error *error)
 {
-    (void)error_set(error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s",
-                    dial->port, uv_strerror(status));
+    error_set(error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s", dial->port,
+              uv_strerror(status));
     dial_free(dial);
     return -1;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "grpc/health.h"
 #include "http1/response.h"
 #include "tcp/parser.h"
@@ -30,8 +31,7 @@ static const char *read_health(struct tcp_response *input, struct probe_reply *r
                                          : explain_end(state);
     }
     reply->passed = is_serving;
-    (void)snprintf(reply->message, sizeof(reply->message), "%s",
-                   message != NULL ? message : "the response is not gRPC");
+    TEXT_COPY(reply->message, message != NULL ? message : "the response is not gRPC");
     grpc_session_free(session);
     return NULL;
 }
@@ -45,14 +45,14 @@ static void read_final(struct tcp_response *input, struct http1_response *respon
     reply->http_status = (uint16_t)status;
     reply->passed = status >= 200 && status < 400;
     if (status / 100 != 3) {
-        (void)snprintf(reply->message, sizeof(reply->message), "HTTP status %d", status);
+        TEXT_FORMAT(reply->message, "HTTP status %d", status);
         return;
     }
     while (!response->complete && !response->failed &&
            response->body.size_bytes < sizeof(reply->message) - 1 &&
            tcp_response_read(input, &data) == TCP_READ_DATA)
         (void)http1_response_feed(response, data, &ERROR_INIT);
-    (void)snprintf(reply->message, sizeof(reply->message), "%s", buf_text(&response->body));
+    TEXT_COPY(reply->message, buf_text(&response->body));
 }
 
 static const char *read_http(struct bytes setup, struct tcp_response *input,
@@ -81,7 +81,7 @@ static const char *read_http(struct bytes setup, struct tcp_response *input,
     reply->tls = chain.url.tls;
     reply->was_absolute = chain.was_absolute;
     reply->port = chain.url.port;
-    (void)snprintf(reply->target, sizeof(reply->target), "%s", chain.url.target);
+    TEXT_COPY(reply->target, chain.url.target);
     return "";
 }
 
@@ -92,13 +92,12 @@ static void parse_probe(struct bytes setup, struct tcp_response *input, void *re
     const char *message = setup.size_bytes == 0 ? read_health(input, reply)
                                                 : read_http(setup, input, &response, reply);
     if (message != NULL)
-        (void)snprintf(reply->message, sizeof(reply->message), "%s", message);
+        TEXT_COPY(reply->message, message);
     http1_response_fini(&response);
 }
 
 static int serve_probes(struct worker_task *task, struct error *error)
 {
-    (void)error;
     tcp_parser_serve(task, parse_probe);
 }
 

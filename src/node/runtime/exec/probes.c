@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "base/utf8.h"
 #include "runtime_internal.h"
 
@@ -44,8 +45,7 @@ static uint64_t now_ms_of(const struct probe_state *probe)
 static void stop_after_failure(struct managed_container *container, uint32_t grace_ms,
                                const char *what, const char *message)
 {
-    snprintf(container->stop_reason, sizeof(container->stop_reason), "%s failed: %s", what,
-             message);
+    TEXT_FORMAT(container->stop_reason, "%s failed: %s", what, message);
     container_stop(container, grace_ms);
 }
 
@@ -105,14 +105,14 @@ static void report_failure(struct probe_state *probe, const char *response)
     char text[PROBE_MESSAGE_BYTES_MAX];
     int chars = snprintf(text, sizeof(text), "%s probe failed: ", probe_names[probe->kind]);
     size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
-    (void)snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s",
-                   (int)strcspn(response, "\r\n"), response);
+    snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s", (int)strcspn(response, "\r\n"),
+             response);
     if (now_ms_of(probe) - probe->reported_ms >= OUTPUT_REFRESH_MS)
         same_bytes = sizeof(text);
     if (strncmp(container->message, text, same_bytes) == 0)
         return;
     probe->reported_ms = now_ms_of(probe);
-    (void)snprintf(container->message, sizeof(container->message), "%s", text);
+    TEXT_COPY(container->message, text);
     managed_pod_mark_dirty(container->pod);
 }
 
@@ -125,9 +125,9 @@ static void report_redirect(const struct probe_state *probe, const char *body)
     struct managed_container *container = probe->container;
     if (container->probe_warning[0] != 0)
         return;
-    (void)snprintf(container->probe_warning, sizeof(container->probe_warning),
-                   "%s" POD_PROBE_WARNING "Probe terminated redirects, Response body: %.*s",
-                   names[probe->kind], (int)strcspn(body, "\r\n"), body);
+    TEXT_FORMAT(container->probe_warning,
+                "%s" POD_PROBE_WARNING "Probe terminated redirects, Response body: %.*s",
+                names[probe->kind], (int)strcspn(body, "\r\n"), body);
     utf8_repair(container->probe_warning);
     managed_pod_mark_dirty(container->pod);
 }

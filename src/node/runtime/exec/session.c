@@ -141,7 +141,7 @@ static void on_process_exited(void *user, const struct action_result *result)
     exec->run = NULL;
     exec->exit_code = result->exit_code;
     if (result->exit_code < 0)
-        (void)error_set(&exec->error, ERROR_INVALID, "%s", result->message);
+        error_set(&exec->error, ERROR_INVALID, "%s", result->message);
     check_exit(exec);
 }
 
@@ -154,7 +154,7 @@ void sessions_pod_gone(struct managed_pod *pod)
             action_cancel(exec->run);
             exec->run = NULL;
             exec->exit_code = exec->attached ? 0 : -1;
-            (void)error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has stopped");
+            error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has stopped");
             check_exit(exec);
         }
         exec = next;
@@ -166,7 +166,6 @@ void sessions_pod_gone(struct managed_pod *pod)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct runtime_exec *exec = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(exec->bytes, sizeof(exec->bytes));
 }
 
@@ -191,7 +190,7 @@ static void update_reading(struct runtime_exec *exec)
     for (int i = 0; i < STREAMS_COUNT; i++) {
         uv_stream_t *pipe = (uv_stream_t *)&exec->streams[i].pipe;
         if (exec->streams[i].reads && exec->paused)
-            (void)uv_read_stop(pipe);
+            uv_read_stop(pipe);
         else if (exec->streams[i].reads)
             (void)uv_read_start(pipe, on_alloc, on_read);
     }
@@ -309,12 +308,10 @@ static void on_channel(uv_poll_t *poll, int status, int events)
 {
     struct runtime_exec *exec = poll->data;
     int fds[UNIX_SOCKET_FDS_MAX];
-    (void)status;
-    (void)events;
     int count = unix_socket_take(exec->channel_fd, fds);
     if (count < 0 && (errno == EAGAIN || errno == EINTR))
         return;
-    (void)uv_poll_stop(poll);
+    uv_poll_stop(poll);
     if (count > 0)
         connect_streams(exec, fds, (size_t)count);
 }

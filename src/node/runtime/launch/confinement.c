@@ -68,7 +68,7 @@ static int load_default_profile(struct error *error)
     (void)posix_spawn_file_actions_adddup2(&actions, fd, STDIN_FILENO);
     const int errnum = posix_spawn(&pid, program, &actions, NULL,
                                    (char *[]){program, options, NULL}, (char *[]){NULL});
-    (void)posix_spawn_file_actions_destroy(&actions);
+    posix_spawn_file_actions_destroy(&actions);
     if (errnum != 0)
         return error_set_errno(error, errnum,
                                "cannot load the default AppArmor profile; install the package "

@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
+#include "base/text.h"
 #include "common/arena.h"
 #include "os/file.h"
 #include "pool/child.h"
@@ -80,8 +81,8 @@ static int find_host_devices(struct device_search *search, const struct runtime_
         char source[PATH_MAX], target[PATH_MAX];
         if (entry->d_name[0] == '.')
             continue;
-        (void)snprintf(source, sizeof(source), "%s/%s", file->source, entry->d_name);
-        (void)snprintf(target, sizeof(target), "%s/%s", file->target, entry->d_name);
+        TEXT_FORMAT(source, "%s/%s", file->source, entry->d_name);
+        TEXT_FORMAT(target, "%s/%s", file->target, entry->d_name);
         if (entry->d_type == DT_DIR && (result = await_device_path(source, error)) < 0)
             break;
         result = find_host_devices(
@@ -89,7 +90,7 @@ static int find_host_devices(struct device_search *search, const struct runtime_
             &(struct runtime_file){.source = source, .target = target, .writable = file->writable},
             depth + 1, error);
     }
-    (void)closedir(directory);
+    closedir(directory);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/ip.h"
 #include "policy/requests.h"
 #include "volumes/driver.h"
@@ -21,7 +22,7 @@ static const char *path_of(const struct managed_pod *pod, struct arena *arena, c
                            const char *name, const char *rest)
 {
     char text[512];
-    snprintf(text, sizeof(text), "%s/%s%s%s", place, name, rest ? "/" : "", rest ? rest : "");
+    TEXT_FORMAT(text, "%s/%s%s%s", place, name, rest ? "/" : "", rest ? rest : "");
     return path_in_pod(pod, arena, text);
 }
 
@@ -238,7 +239,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
                 .target = files[i].target,
                 .read_only = container->read_only_rootfs && !files[i].is_always_writable};
     char message[RUNTIME_NAME_CHARS_MAX + sizeof(RUNTIME_MESSAGE_FILE)];
-    snprintf(message, sizeof(message), RUNTIME_MESSAGE_FILE, container->name);
+    TEXT_FORMAT(message, RUNTIME_MESSAGE_FILE, container->name);
     if (container->message_path != NULL && !is_target(container, container->message_path))
         binds[count++] = (struct launch_bind){.source = path_in_pod(pod, arena, message),
                                               .target = container->message_path};
@@ -312,7 +313,7 @@ void launch_build_container(const struct managed_pod *pod,
         .log_bytes_max = runtime->log_file_bytes_max,
         .log_files_max = runtime->log_files_max,
     };
-    snprintf(log, sizeof(log), "%u.log", attempt);
+    TEXT_FORMAT(log, "%u.log", attempt);
     launch.log_path = path_of(pod, arena, "logs", container->name, log);
     groups_leaf_name(leaf, sizeof(leaf), container->name, attempt);
     groups_paths(&runtime->groups, arena, pod->spec.id, leaf, &launch.cgroups);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "codecs.h"
 #include "os/clock.h"
 #include "pod/pod_store.h"
@@ -137,7 +138,7 @@ static void resume_backoff(struct managed_container *container)
     uint64_t delay_ms = next_ms > container->pod->runtime->backoff.initial_ms ? next_ms / 2 : 0;
     uint64_t now_ms = wall_now_ms();
     uint64_t due_ms = record->last.finished_wall_ms + delay_ms;
-    snprintf(container->reason, sizeof(container->reason), "CrashLoopBackOff");
+    TEXT_FORMAT(container->reason, "CrashLoopBackOff");
     uint64_t left_ms = due_ms > now_ms && due_ms - now_ms <= delay_ms ? due_ms - now_ms : 0;
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }

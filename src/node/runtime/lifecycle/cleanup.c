@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "logs/log_files.h"
 #include "logs/log_history.h"
@@ -26,8 +27,7 @@ static void read_last_line(struct finish_job *job)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
-    (void)snprintf(rest, sizeof(rest), "logs/%s/%u.log", container_spec(job->container)->name,
-                   job->attempt);
+    TEXT_FORMAT(rest, "logs/%s/%u.log", container_spec(job->container)->name, job->attempt);
     managed_pod_path(job->container->pod, path, rest);
     log_files_last_line(path, job->last_line);
     utf8_repair(job->last_line);
@@ -39,7 +39,7 @@ static void read_message(const struct managed_container *container,
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
-    (void)snprintf(rest, sizeof(rest), RUNTIME_MESSAGE_FILE, container_spec(container)->name);
+    TEXT_FORMAT(rest, RUNTIME_MESSAGE_FILE, container_spec(container)->name);
     managed_pod_path(container->pod, path, rest);
     if (file_read_string(AT_FDCWD, path, text, RUNTIME_TERMINATION_BYTES_MAX + 1) < 0)
         text[0] = '\0';
@@ -72,7 +72,7 @@ static void offer_layer(const struct managed_pod *pod, const char *container)
     const struct runtime *runtime = pod->runtime;
     if (runtime->keep_layer == NULL)
         return;
-    (void)snprintf(rest, sizeof(rest), "c/%s/upper", container);
+    TEXT_FORMAT(rest, "c/%s/upper", container);
     managed_pod_path(pod, path, rest);
     runtime->keep_layer(runtime->keep_layer_user, pod->spec.id, path);
 }

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
@@ -68,8 +69,8 @@ static void wait_and_retry(struct managed_container *container, const char *reas
                            const char *message, uint32_t delay_ms)
 {
     container->stage = CONTAINER_BACKOFF;
-    snprintf(container->reason, sizeof(container->reason), "%s", reason);
-    snprintf(container->message, sizeof(container->message), "%s", message);
+    TEXT_COPY(container->reason, reason);
+    TEXT_COPY(container->message, message);
     deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
 }
 
@@ -198,26 +199,24 @@ static void record_exit(struct managed_container *container, bool had_oom_kills,
     *last = (struct runtime_termination){.finished_wall_ms = end->wall_ms};
     if (end->never_started && end->killed_by_us && WIFSIGNALED(end->wait_status)) {
         decide_termination(end->wait_status, had_oom_kills, true, last);
-        snprintf(last->message, sizeof(last->message),
-                 "the container was stopped before its program had started");
+        TEXT_FORMAT(last->message, "the container was stopped before its program had started");
     } else if (end->never_started) {
         last->exit_code = 128;
-        snprintf(last->reason, sizeof(last->reason), "StartError");
-        snprintf(last->message, sizeof(last->message), "%s",
-                 container->stop_reason[0] != 0 ? container->stop_reason : end->message);
+        TEXT_FORMAT(last->reason, "StartError");
+        TEXT_COPY(last->message,
+                  container->stop_reason[0] != 0 ? container->stop_reason : end->message);
     } else {
         decide_termination(end->wait_status, had_oom_kills, end->killed_by_us, last);
         last->started_wall_ms = container->started_wall_ms;
         if (container->stop_reason[0] != 0)
-            snprintf(last->message, sizeof(last->message), "%s", container->stop_reason);
+            TEXT_COPY(last->message, container->stop_reason);
         if (last->message[0] == 0)
-            snprintf(last->message, sizeof(last->message), "%s", last_line);
+            TEXT_COPY(last->message, last_line);
     }
     /* An eviction may also interrupt the container's start. */
     if (container->pod->record.evicted[0] != 0) {
-        snprintf(last->reason, sizeof(last->reason), "%s",
-                 managed_pod_evicted_reason(container->pod));
-        snprintf(last->message, sizeof(last->message), "%s", container->pod->record.evicted);
+        TEXT_COPY(last->reason, managed_pod_evicted_reason(container->pod));
+        TEXT_COPY(last->message, container->pod->record.evicted);
     }
     record->has_last = true;
     record->ended = true;
@@ -289,8 +288,8 @@ static void record_unknown_exit(struct managed_container *container, const char 
     struct container_record *record = container_record(container);
     record->last = (struct runtime_termination){.exit_code = 137, .signal = SIGKILL};
     record->last.started_wall_ms = container->started_wall_ms;
-    snprintf(record->last.reason, sizeof(record->last.reason), "ContainerStatusUnknown");
-    snprintf(record->last.message, sizeof(record->last.message), "%s", why);
+    TEXT_FORMAT(record->last.reason, "ContainerStatusUnknown");
+    TEXT_COPY(record->last.message, why);
     record->has_last = true;
     record->ended = true;
 }
@@ -341,9 +340,9 @@ static void on_slow_launch(struct managed_container *container)
                      RUNTIME_START_MS_MAX - RUNTIME_SLOW_PATH_MS);
         return;
     }
-    snprintf(container->stop_reason, sizeof(container->stop_reason),
-             "the program did not start within %d s%s%.200s", RUNTIME_START_MS_MAX / 1000,
-             container->message[0] != 0 ? "; " : "", container->message);
+    TEXT_FORMAT(container->stop_reason, "the program did not start within %d s%s%.200s",
+                RUNTIME_START_MS_MAX / 1000, container->message[0] != 0 ? "; " : "",
+                container->message);
     utf8_repair(container->stop_reason);
     call_signal(container, SIGKILL);
 }

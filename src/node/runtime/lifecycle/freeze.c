@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "cgroup/freezer.h"
 #include "cgroup/kill.h"
 #include "os/clock.h"
@@ -75,8 +76,8 @@ void freeze_check_start(const struct managed_pod *pod)
     struct runtime_freeze *freeze;
     LIST_FOREACH (freeze, &pod->runtime->freezes, in_runtime)
         if (is_writer(freeze, pod))
-            (void)error_set(&freeze->disturbance, ERROR_UNAVAILABLE,
-                            "pod %s started to use the volume meanwhile", pod->spec.name);
+            error_set(&freeze->disturbance, ERROR_UNAVAILABLE,
+                      "pod %s started to use the volume meanwhile", pod->spec.name);
 }
 
 void freeze_thaw_adopted(const struct managed_pod *pod)
@@ -95,8 +96,8 @@ static int add_pod(struct runtime_freeze *freeze, const struct managed_pod *pod,
     MEM_GROW(freeze->pods, freeze->pods_count, freeze->pods_capacity);
     struct frozen_pod *frozen = &freeze->pods[freeze->pods_count++];
     frozen->freeze = freeze;
-    snprintf(frozen->id, sizeof(frozen->id), "%s", pod->spec.id);
-    snprintf(frozen->name, sizeof(frozen->name), "%s", pod->spec.name);
+    TEXT_COPY(frozen->id, pod->spec.id);
+    TEXT_COPY(frozen->name, pod->spec.name);
     return find_cgroup(pod, frozen->cgroup)
                ? 0
                : error_set(error, ERROR_UNSUPPORTED,
@@ -127,10 +128,9 @@ static void on_reply(void *user, const struct shim_message *reply, const struct 
 {
     const struct frozen_pod *pod = user;
     struct runtime_freeze *freeze = pod->freeze;
-    (void)reply;
     if (error != NULL)
-        (void)error_set(&freeze->request_error, ERROR_UNAVAILABLE, "cannot freeze pod %s: %s",
-                        pod->name, error->message);
+        error_set(&freeze->request_error, ERROR_UNAVAILABLE, "cannot freeze pod %s: %s", pod->name,
+                  error->message);
     if (--freeze->unanswered_count == 0)
         report_requested(freeze);
 }
@@ -145,7 +145,7 @@ void freeze_fail_unanswered(struct runtime *runtime)
         for (size_t i = 0; i < freeze->pods_count; i++)
             shim_client_forget(runtime->client, &freeze->pods[i]);
         freeze->unanswered_count = 0;
-        (void)error_set(&freeze->request_error, ERROR_UNAVAILABLE, "the shim does not respond");
+        error_set(&freeze->request_error, ERROR_UNAVAILABLE, "the shim does not respond");
         deadline_set(&runtime->deadlines, &freeze->timer, 0);
     }
 }
@@ -208,7 +208,7 @@ int runtime_freeze_wait(struct runtime_freeze *freeze, struct error *error)
                 return error_set(error, ERROR_TIMEOUT,
                                  "pod %s is still waiting for I/O or CPU time",
                                  freeze->pods[i].name);
-            (void)usleep(POLL_US);
+            usleep(POLL_US);
         }
     return 0;
 }
@@ -229,14 +229,13 @@ int runtime_freeze_end(struct runtime_freeze *freeze, struct error *error)
         struct managed_pod *pod = runtime_find(freeze->runtime, freeze->pods[i].id);
         /* Tearing a pod down thaws it, possibly before all of its processes are killed. */
         if (pod == NULL || pod->stage != POD_UP)
-            (void)error_set(&freeze->disturbance, ERROR_UNAVAILABLE, "pod %s stopped meanwhile",
-                            freeze->pods[i].name);
+            error_set(&freeze->disturbance, ERROR_UNAVAILABLE, "pod %s stopped meanwhile",
+                      freeze->pods[i].name);
         if (pod != NULL)
             pod->is_frozen = false;
     }
     if (freeze->was_late)
-        (void)error_set(&freeze->disturbance, ERROR_TIMEOUT,
-                        "the pods were thawed at the deadline");
+        error_set(&freeze->disturbance, ERROR_TIMEOUT, "the pods were thawed at the deadline");
     int result = freeze->disturbance.code != ERROR_NONE ? -1 : 0;
     if (result < 0)
         *error = freeze->disturbance;

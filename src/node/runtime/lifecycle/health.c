@@ -5,7 +5,6 @@
 static void on_pong(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct runtime *runtime = user;
-    (void)reply, (void)error;
     runtime->pongs_count = runtime->pings_count;
 }
 

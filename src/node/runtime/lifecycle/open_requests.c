@@ -12,6 +12,7 @@
 #include <linux/rtnetlink.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/socket_dump.h"
 #include "os/file.h"
 #include "policy/connection_use.h"
@@ -142,7 +143,7 @@ static bool measure_requests(struct managed_pod *pod, uint32_t idle_ms)
     /* A pod with too many sockets counts as busy. */
     const bool has_failed = !is_complete && (error.code != ERROR_LIMIT || error.errnum != 0);
     if (has_failed && !requests->has_failed) {
-        (void)error_prefix(&error, "cannot see open requests, so waiting for the grace period");
+        error_prefix(&error, "cannot see open requests, so waiting for the grace period");
         runtime_problem(pod->runtime, pod->spec.id, &error);
     }
     requests->has_failed = has_failed;
@@ -175,7 +176,7 @@ bool open_requests_remain(struct managed_pod *pod)
 static uint64_t count_sent_packets(const struct managed_pod *pod)
 {
     char path[64], text[8192];
-    (void)snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
+    TEXT_FORMAT(path, "/proc/%d/net/dev", (int)pod->pause_pid);
     char *at =
         file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strstr(text, " eth0:") : NULL;
     uint64_t count = 0;

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "codecs.h"
 #include "lifecycle/open_requests.h"
 #include "os/clock.h"
@@ -116,8 +117,8 @@ void managed_pod_begin(struct managed_pod *pod)
 /* Tears down the partial sandbox and retries with exponential backoff. */
 static void sandbox_failed(struct managed_pod *pod, const struct error *error)
 {
-    snprintf(pod->reason, sizeof(pod->reason), "FailedCreatePodSandBox");
-    snprintf(pod->message, sizeof(pod->message), "%s", error->message);
+    TEXT_FORMAT(pod->reason, "FailedCreatePodSandBox");
+    TEXT_COPY(pod->message, error->message);
     pod->retry_ms = (uint32_t)backoff_next_ms(pod->retry_ms, RUNTIME_SANDBOX_RETRY_MS,
                                               RUNTIME_SANDBOX_RETRY_MAX);
     managed_pod_clear(pod);
@@ -419,7 +420,7 @@ void managed_pod_evict(struct managed_pod *pod, const char *why)
 {
     if (pod->stage != POD_UP || managed_pod_is_terminating(pod))
         return;
-    snprintf(pod->record.evicted, sizeof(pod->record.evicted), "%s", why);
+    TEXT_COPY(pod->record.evicted, why);
     managed_pod_stop_evicted(pod);
     job_save_record(pod, NULL);
     managed_pod_check(pod);
@@ -449,8 +450,8 @@ static void on_active_deadline(void *user)
         deadline_set(&pod->runtime->deadlines, &pod->active_deadline, ACTIVE_DEADLINE_RETRY_MS);
         return;
     }
-    (void)snprintf(text, sizeof(text), "the pod exceeded its activeDeadlineSeconds (%llu)",
-                   (unsigned long long)pod->spec.active_ms_max / 1000);
+    TEXT_FORMAT(text, "the pod exceeded its activeDeadlineSeconds (%llu)",
+                (unsigned long long)pod->spec.active_ms_max / 1000);
     pod->record.active_deadline = true;
     managed_pod_evict(pod, text);
 }
@@ -471,8 +472,7 @@ void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *re
     if (first || grace_ms < pod->record.stop_grace_ms)
         pod->record.stop_grace_ms = grace_ms;
     if (first)
-        snprintf(pod->record.stop_reason, sizeof(pod->record.stop_reason), "%s",
-                 reason ? reason : "");
+        TEXT_COPY(pod->record.stop_reason, reason ? reason : "");
     pod->record.stopping = true;
     if (first)
         pod->stop_began_ms = uv_now(pod->runtime->loop);

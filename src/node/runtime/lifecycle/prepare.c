@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "codecs.h"
 #include "common/fs.h"
 #include "common/netns.h"
@@ -223,11 +224,11 @@ static int create_layer(const struct managed_pod *pod, const struct runtime_cont
         return error_set_errno(error, errno, "layer %s", container->layers[0]);
     static const char *const places[] = {"", "/upper", "/work", "/root"};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-        snprintf(text, sizeof(text), "c/%s%s", container->name, places[i]);
+        TEXT_FORMAT(text, "c/%s%s", container->name, places[i]);
         if (create_directory(pod, text, 0700, error) < 0)
             return -1;
     }
-    snprintf(text, sizeof(text), "c/%s/upper", container->name);
+    TEXT_FORMAT(text, "c/%s/upper", container->name);
     managed_pod_path(pod, path, text);
     if (chown(path, pod->spec.users_base + status.st_uid, pod->spec.users_base + status.st_gid) <
             0 ||
@@ -242,7 +243,7 @@ static int prepare_logs(struct prepare_container_job *job, struct error *error)
     const struct managed_pod *pod = job->container->pod;
     const struct runtime_container *container = &job->spec;
     char text[RUNTIME_NAME_CHARS_MAX + 16];
-    snprintf(text, sizeof(text), "logs/%s", container->name);
+    TEXT_FORMAT(text, "logs/%s", container->name);
     if (log_layout_create(pod, error) < 0 || create_directory(pod, text, 0750, error) < 0)
         return -1;
     if (job->attempt > 1)
@@ -256,7 +257,7 @@ static int create_message_file(const struct managed_pod *pod, const char *name, 
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(text, sizeof(text), RUNTIME_MESSAGE_FILE, name);
+    TEXT_FORMAT(text, RUNTIME_MESSAGE_FILE, name);
     managed_pod_path(pod, path, text);
     /* Recreate the file, since an earlier attempt may have left a file lease or attributes on
      * it. */

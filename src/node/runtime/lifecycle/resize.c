@@ -5,6 +5,7 @@
 
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "runtime_internal.h"
 
 #define RESIZE_RETRY_MS 5000
@@ -128,8 +129,8 @@ void resize_check(struct managed_pod *pod)
         if (!is_stale || container->stage != CONTAINER_RUN || container->stop != STOP_NOT)
             continue;
         if (resize_needs_restart(container)) {
-            snprintf(container->stop_reason, sizeof(container->stop_reason),
-                     "the container was restarted to resize it, as its resizePolicy requires");
+            TEXT_FORMAT(container->stop_reason,
+                        "the container was restarted to resize it, as its resizePolicy requires");
             container_stop(container, pod->spec.grace_ms);
         } else if (!pod->resize_timer.is_set) {
             job_resize(pod, container, NULL);

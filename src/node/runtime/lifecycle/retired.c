@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "os/file.h"
 
@@ -35,7 +36,7 @@ TREE_GENERATE_BY_ARRAY(retired_tree, retired_pod, by_id, id)
 static struct retired_pod *retired_from(const struct runtime *runtime, const char *id)
 {
     struct retired_pod key = {.id = ""};
-    (void)snprintf(key.id, sizeof(key.id), "%s", id);
+    TEXT_COPY(key.id, id);
     return RB_NFIND(retired_tree, &runtime->retired->tree, &key);
 }
 
@@ -48,7 +49,7 @@ static struct retired_pod *retired_find(const struct runtime *runtime, const cha
 static void retired_add(struct runtime *runtime, const char *id, const char *namespace_name)
 {
     struct retired_pod *pod = MEM_NEW(struct retired_pod);
-    (void)snprintf(pod->id, sizeof(pod->id), "%s", id);
+    TEXT_COPY(pod->id, id);
     pod->namespace_name = mem_strdup(namespace_name);
     RB_INSERT(retired_tree, &runtime->retired->tree, pod);
 }
@@ -199,7 +200,7 @@ void retired_open(struct runtime *runtime)
     runtime->retired = MEM_NEW(struct retired_pods);
     TAILQ_INIT(&runtime->retired->queue);
     deadline_init(&runtime->retired->timer, on_removal_timer, runtime);
-    (void)snprintf(path, sizeof(path), "%s/retired", runtime->data_dir);
+    TEXT_FORMAT(path, "%s/retired", runtime->data_dir);
     DIR *dir = opendir(path);
     if (dir == NULL)
         return;
@@ -207,7 +208,7 @@ void retired_open(struct runtime *runtime)
         const char *dot = strchr(entry->d_name, '.');
         if (dot != entry->d_name + RUNTIME_POD_ID_CHARS)
             continue;
-        (void)snprintf(id, sizeof(id), "%.*s", RUNTIME_POD_ID_CHARS, entry->d_name);
+        TEXT_FORMAT(id, "%.*s", RUNTIME_POD_ID_CHARS, entry->d_name);
         if (callbacks->has_final_status != NULL && retired_find(runtime, id) == NULL &&
             callbacks->has_final_status(callbacks->user, id))
             retired_add(runtime, id, dot + 1);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "lifecycle/retired.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
@@ -93,9 +94,8 @@ static void fill_waiting(const struct managed_container *container,
         reason = !container_spec(container)->init_container && init_pending(pod)
                      ? "PodInitializing"
                      : "ContainerCreating";
-    snprintf(status->reason, sizeof(status->reason), "%s", reason);
-    snprintf(status->message, sizeof(status->message), "%s",
-             container->message[0] ? container->message : pod->message);
+    TEXT_COPY(status->reason, reason);
+    TEXT_COPY(status->message, container->message[0] ? container->message : pod->message);
 }
 
 /* Returns the container's full termination message, unless another message, such as an eviction
@@ -135,10 +135,9 @@ static void fill_container(const struct managed_container *container,
         status->started_wall_ms = container->started_wall_ms;
         status->started = container->startup_passed;
         status->ready = container->ready && !managed_pod_is_terminating(container->pod);
-        snprintf(status->message, sizeof(status->message), "%s",
-                 !status->ready || container->message[0] != 0 ? container->message
-                 : container->probe_warning[0] != 0           ? container->probe_warning
-                                                              : container->pod->warning);
+        TEXT_COPY(status->message, !status->ready || container->message[0] != 0 ? container->message
+                                   : container->probe_warning[0] != 0 ? container->probe_warning
+                                                                      : container->pod->warning);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {
@@ -204,6 +203,6 @@ void status_fill(const struct managed_pod *pod, struct runtime_status *ret_statu
         if (pod->stage != POD_UP || ret_status->phase == RUNTIME_PHASE_SUCCEEDED)
             ret_status->phase = RUNTIME_PHASE_FAILED;
     }
-    snprintf(ret_status->reason, sizeof(ret_status->reason), "%s", reason);
-    snprintf(ret_status->message, sizeof(ret_status->message), "%s", message);
+    TEXT_COPY(ret_status->reason, reason);
+    TEXT_COPY(ret_status->message, message);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lifecycle/open_requests.h"
 #include "os/file.h"
 #include "runtime_internal.h"
@@ -62,7 +63,7 @@ static bool lacks_handler(const struct managed_container *container)
 {
     static const char field[] = "\nSigCgt:";
     char path[64], status[4096];
-    snprintf(path, sizeof(path), "/proc/%d/status", (int)container->pid);
+    TEXT_FORMAT(path, "/proc/%d/status", (int)container->pid);
     const char *line =
         file_read_string(AT_FDCWD, path, status, sizeof(status)) > 0 ? strstr(status, field) : NULL;
     return line != NULL &&
@@ -93,7 +94,6 @@ static void on_hook_done(void *user, const struct action_result *result)
 {
     struct managed_container *container = user;
     /* A failed preStop hook does not prevent the stop (Kubernetes, container lifecycle hooks). */
-    (void)result;
     container->hook = NULL;
     stop_after_hook(container);
 }

@@ -13,6 +13,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "cri_format.h"
 #include "dirtree/dirtree.h"
@@ -31,8 +32,8 @@ static bool root_at(const struct runtime *runtime, enum log_root root,
                     char path[static RUNTIME_PATH_BYTES_MAX])
 {
     const char *parent = root == LOG_ROOT_LOG_DIR ? runtime->log_dir : runtime->data_dir;
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%s", parent,
-                   root == LOG_ROOT_LOG_DIR ? "shoal" : "ended");
+    snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%s", parent,
+             root == LOG_ROOT_LOG_DIR ? "shoal" : "ended");
     return parent[0] != '\0';
 }
 
@@ -177,7 +178,7 @@ static void publish(const struct managed_pod *pod, struct log_source source, con
     uint64_t now_ns = clock_ns(CLOCK_REALTIME);
     struct log_archive *archive = NULL;
     source.archived_wall_ms = now_ns / 1000000 + 1;
-    (void)snprintf(id, sizeof(id), "%" PRIu64 "-%s", now_ns, pod->spec.id);
+    TEXT_FORMAT(id, "%" PRIu64 "-%s", now_ns, pod->spec.id);
     bool is_wanted = pod->runtime->log_retention_ms > 0 &&
                      (source.containers[0] != '\0' || source.other_containers[0] != '\0');
     bool is_described = is_wanted && write_description(directory, &source) == 0;
@@ -250,7 +251,7 @@ void log_archive_attempts(const struct managed_pod *pod, const struct log_source
     buf_printf(&from, "%s/%s", directory, container->name);
     buf_printf(&staging, "%s/" STAGING_NAME, directory);
     buf_printf(&to, "%s/%s", buf_text(&staging), container->name);
-    (void)snprintf(name, sizeof(name), "%s ", container->name);
+    TEXT_FORMAT(name, "%s ", container->name);
     part.containers = is_main(container) ? name : "";
     part.other_containers = is_main(container) ? "" : name;
     part.started_wall_ms = move_attempts(buf_text(&from), buf_text(&to), attempt);

@@ -8,6 +8,7 @@
 
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "common/fs.h"
 #include "cri_format.h"
 
@@ -19,9 +20,9 @@ static int open_number(const char *path, unsigned number)
 {
     char name[FS_PATH_BYTES_MAX];
     if (number == 0)
-        snprintf(name, sizeof(name), "%s", path);
+        TEXT_COPY(name, path);
     else
-        snprintf(name, sizeof(name), "%s.%u", path, number);
+        TEXT_FORMAT(name, "%s.%u", path, number);
     return open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 }
 
@@ -164,8 +165,7 @@ static void take_line(const char *line, size_t line_bytes, char *ret_line)
         record.text_bytes--;
     }
     if (record.text_bytes > 0)
-        (void)snprintf(ret_line, LOG_LAST_LINE_BYTES_MAX, "%.*s", (int)record.text_bytes,
-                       record.text);
+        snprintf(ret_line, LOG_LAST_LINE_BYTES_MAX, "%.*s", (int)record.text_bytes, record.text);
 }
 
 void log_files_last_line(const char *path, char ret_line[static LOG_LAST_LINE_BYTES_MAX])

@@ -48,7 +48,6 @@ static struct history_job *job_new(struct runtime *runtime, struct worker_job wo
 static void job_free(struct worker_job *worker_job, bool closing)
 {
     struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
-    (void)closing;
     log_archives_free(&job->archives);
     mem_free(job);
 }
@@ -255,7 +254,6 @@ static void run_load(struct worker_job *worker_job)
 
 static void run_nothing(struct worker_job *worker_job)
 {
-    (void)worker_job;
 }
 
 static void merge_loaded(struct worker_job *worker_job, bool closing)

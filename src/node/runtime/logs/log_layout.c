@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/status/container_id.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "os/space.h"
 
@@ -35,9 +36,9 @@ static void format_directory(const struct managed_pod *pod, const char *uid,
                              char path[static RUNTIME_PATH_BYTES_MAX])
 {
     const struct runtime_pod *spec = &pod->spec;
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/pods/%s_%.*s_%s", pod->runtime->log_dir,
-                   spec->namespace_name, name_chars(strlen(spec->namespace_name) + strlen(uid) + 2),
-                   spec->name, uid);
+    snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/pods/%s_%.*s_%s", pod->runtime->log_dir,
+             spec->namespace_name, name_chars(strlen(spec->namespace_name) + strlen(uid) + 2),
+             spec->name, uid);
 }
 
 static bool read_link(int dir_fd, const char *name, char target[static RUNTIME_PATH_BYTES_MAX])
@@ -62,10 +63,10 @@ static bool find_published(const struct managed_pod *pod, const char *own,
 static int create_parents(const struct runtime *runtime)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    (void)snprintf(path, sizeof(path), "%s/containers", runtime->log_dir);
+    TEXT_FORMAT(path, "%s/containers", runtime->log_dir);
     if (fs_create_dirs(path, 0755) < 0)
         return -1;
-    (void)snprintf(path, sizeof(path), "%s/pods", runtime->log_dir);
+    TEXT_FORMAT(path, "%s/pods", runtime->log_dir);
     return fs_create_dirs(path, 0755);
 }
 
@@ -123,9 +124,8 @@ static bool format_link(const struct managed_pod *pod, const char *container, ui
                         attempt, id);
     size_t other_chars =
         strlen(spec->namespace_name) + strlen(container) + strlen(id) + strlen("__-.log");
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/containers/%.*s_%s_%s-%s.log",
-                   pod->runtime->log_dir, name_chars(other_chars), spec->name, spec->namespace_name,
-                   container, id);
+    snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/containers/%.*s_%s_%s-%s.log", pod->runtime->log_dir,
+             name_chars(other_chars), spec->name, spec->namespace_name, container, id);
     return true;
 }
 

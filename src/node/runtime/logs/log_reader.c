@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cri_format.h"
 #include "log_files.h"
 #include "log_history.h"
@@ -82,9 +83,6 @@ static int choose_attempt(struct runtime_log *log, const struct managed_pod *pod
 static void on_directory_changed(uv_fs_event_t *watch, const char *name, int events, int status)
 {
     struct runtime_log *log = watch->data;
-    (void)name;
-    (void)events;
-    (void)status;
     if (log != NULL && log->on_more != NULL)
         log->on_more(log->user);
 }
@@ -137,9 +135,9 @@ static int open_log(struct runtime_log *log, const struct managed_pod *pod, stru
     const struct runtime_container *container = &pod->spec.containers[log->container];
     char rest[RUNTIME_NAME_CHARS_MAX + 8];
     char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(rest, sizeof(rest), "logs/%s", container->name);
+    TEXT_FORMAT(rest, "logs/%s", container->name);
     managed_pod_path(pod, path, rest);
-    snprintf(log->directory, sizeof(log->directory), "%s", path);
+    TEXT_COPY(log->directory, path);
     if (choose_attempt(log, pod, error) < 0)
         return -1;
     watch_directory(log);
@@ -165,7 +163,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     struct runtime_log *log = MEM_NEW(struct runtime_log);
     *log = (struct runtime_log){
         .runtime = runtime, .fd = -1, .options = *options, .on_more = on_more, .user = user};
-    snprintf(log->pod_id, sizeof(log->pod_id), "%s", pod_id);
+    TEXT_COPY(log->pod_id, pod_id);
     log->options.container = NULL; /* Do not keep a pointer to the caller's string. */
     LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
     const bool is_open = choose_container(pod, options->container, &log->container, error) == 0 &&
@@ -214,7 +212,7 @@ static int open_archived(struct runtime_log *log, const struct log_archive *arch
     if (container == NULL && strcmp(name + name_chars, " ") != 0)
         return error_set(error, ERROR_INVALID,
                          "deleted pod %s had several containers; specify a container name", pod);
-    snprintf(log->directory, sizeof(log->directory), "%s/%.*s", archive->path, name_chars, name);
+    TEXT_FORMAT(log->directory, "%s/%.*s", archive->path, name_chars, name);
     if ((container != NULL && name[name_chars] != '\0') ||
         !find_attempts(log->directory, &oldest, &log->newest_attempt))
         return error_set(error, ERROR_NOT_FOUND, "no container \"%.*s\" in deleted pod %s",

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "memory_usage.h"
 #include "os/clock.h"
 #include "policy/evict.h"
@@ -28,7 +29,7 @@ static bool is_about_to_be_killed(const struct managed_pod *pod)
 static struct evict_memory_pod measure_memory(const struct managed_pod *pod)
 {
     char name[GROUPS_NAME_BYTES_MAX + RUNTIME_POD_ID_CHARS + 1];
-    snprintf(name, sizeof(name), "%s/%s", pod->runtime->groups.pods, pod->spec.id);
+    TEXT_FORMAT(name, "%s/%s", pod->runtime->groups.pods, pod->spec.id);
     return (struct evict_memory_pod){.id = pod->spec.id,
                                      .used_bytes = memory_usage_unreclaimable_bytes(name),
                                      .request_bytes = pod->spec.memory_request_bytes,

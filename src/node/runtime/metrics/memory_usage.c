@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "os/file.h"
 
 #define MEMORY_PATH_BYTES 512
@@ -28,7 +29,7 @@ static bool read_memory_file(bool v2, const char *name, const char *file,
                              char text[static MEMORY_TEXT_BYTES])
 {
     char path[MEMORY_PATH_BYTES];
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/%s%s/%s", v2 ? "" : "memory/", name, file);
+    TEXT_FORMAT(path, "/sys/fs/cgroup/%s%s/%s", v2 ? "" : "memory/", name, file);
     return file_read_string(AT_FDCWD, path, text, MEMORY_TEXT_BYTES) > 0;
 }
 

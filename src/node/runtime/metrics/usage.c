@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "memory_usage.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -85,7 +86,7 @@ static struct traffic read_pod_traffic(const struct managed_pod *pod)
     char path[64], text[4096];
     if (pod->spec.host_network || pod->pause_pid <= 0)
         return traffic;
-    snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
+    TEXT_FORMAT(path, "/proc/%d/net/dev", (int)pod->pause_pid);
     if (file_read_string(AT_FDCWD, path, text, sizeof(text)) <= 0)
         return traffic;
     for (const char *at = strchr(text, ':'); at != NULL; at = strchr(at + 1, ':')) {
@@ -103,7 +104,7 @@ static struct traffic read_pod_traffic(const struct managed_pod *pod)
 static uint64_t read_interface(const char *name, const char *file)
 {
     char path[128], text[32];
-    snprintf(path, sizeof(path), "/sys/class/net/%s/statistics/%s", name, file);
+    TEXT_FORMAT(path, "/sys/class/net/%s/statistics/%s", name, file);
     return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
@@ -245,7 +246,7 @@ void usage_on_timer(void *user)
             break;
         read_pod(pod, false);
         remember_pod(pod);
-        snprintf(runtime->metered_id, sizeof(runtime->metered_id), "%s", pod->spec.id);
+        TEXT_COPY(runtime->metered_id, pod->spec.id);
     }
     if (pod == NULL)
         runtime->metered_id[0] = '\0'; /* Start again from the first pod. */

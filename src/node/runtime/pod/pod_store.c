@@ -15,6 +15,7 @@
 
 #include "base/big_endian.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "codecs.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
@@ -84,7 +85,7 @@ static int replace(const char *data_dir, const char *pod_id, const char *name,
         return error_set(error, ERROR_LIMIT, "pod %s is larger than %zu bytes", pod_id,
                          RUNTIME_POD_BYTES_MAX);
     pod_store_path(path, sizeof(path), data_dir, pod_id, NULL);
-    snprintf(temporary, sizeof(temporary), "%s.new", name);
+    TEXT_FORMAT(temporary, "%s.new", name);
     int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd < 0)
         return error_set_errno(error, errno, "%s", path);
@@ -188,13 +189,13 @@ static int move_away(const char *data_dir, const char *pod_id, const char *place
     char to[FS_PATH_BYTES_MAX];
     pod_store_path(from, sizeof(from), data_dir, pod_id, NULL);
     for (unsigned i = 0; i < 10000; i++) {
-        snprintf(to, sizeof(to), "%s/%s/%s.%u", data_dir, place, pod_id, i);
+        TEXT_FORMAT(to, "%s/%s/%s.%u", data_dir, place, pod_id, i);
         if (rename(from, to) == 0 || errno == ENOENT)
             break;
         if (errno != ENOTEMPTY && errno != EEXIST)
             return error_set_errno(error, errno, "cannot move %s to %s", from, to);
     }
-    snprintf(from, sizeof(from), "%s/pods", data_dir);
+    TEXT_FORMAT(from, "%s/pods", data_dir);
     if (directory_sync(from) < 0)
         return error_set_errno(error, errno, "%s", from);
     return 0;
@@ -213,7 +214,7 @@ int pod_store_set_aside(const char *data_dir, const char *pod_id, struct error *
 int pod_store_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/trash", data_dir);
+    TEXT_FORMAT(path, "%s/trash", data_dir);
     fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd < 0 ? -1 : dirtree_remove_contents(fd, time_ms_max);
     if (result < 0)
@@ -225,7 +226,7 @@ int pod_store_each(const char *data_dir, void (*each)(void *user, const char *po
                    struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/pods", data_dir);
+    TEXT_FORMAT(path, "%s/pods", data_dir);
     DIR *dir = opendir(path);
     if (dir == NULL)
         return error_set_errno(error, errno, "%s", path);
@@ -245,7 +246,7 @@ static int lock(int fd)
     for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB) < 0; tries++) {
         if (errno != EWOULDBLOCK || tries >= LOCK_TRIES)
             return errno;
-        (void)nanosleep(&pause, NULL);
+        nanosleep(&pause, NULL);
     }
     return 0;
 }
@@ -257,7 +258,7 @@ static void spread_pods(const char *data_dir)
 {
     char path[FS_PATH_BYTES_MAX];
     int flags[2] = {0}; /* The requests are declared with a long, but the kernel uses an int. */
-    snprintf(path, sizeof(path), "%s/pods", data_dir);
+    TEXT_FORMAT(path, "%s/pods", data_dir);
     fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, flags) == 0) {
         flags[0] |= FS_TOPDIR_FL;
@@ -270,12 +271,12 @@ int pod_store_open(const char *data_dir, struct error *error)
     static const char *const places[] = {"pods", "trash", "corrupt", "ended", "retired"};
     char path[FS_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-        snprintf(path, sizeof(path), "%s/%s", data_dir, places[i]);
+        TEXT_FORMAT(path, "%s/%s", data_dir, places[i]);
         if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0711) < 0)
             return error_set_errno(error, errno, "%s", path);
     }
     spread_pods(data_dir);
-    snprintf(path, sizeof(path), "%s/pods/lock", data_dir);
+    TEXT_FORMAT(path, "%s/pods/lock", data_dir);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return error_set_errno(error, errno, "%s", path);

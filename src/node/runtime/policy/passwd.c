@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define FIELDS_MAX 7 /* passwd(5): name:password:uid:gid:gecos:home:shell */
 #define ID_MAX                                                                                     \
     UINT32_C(0xfffffffe) /* The largest valid ID; the kernel treats -1 as "no change".             \
@@ -75,8 +77,7 @@ static bool find_user(const struct passwd_files *files, const char *name, uint32
         identity->uid = line_uid;
         identity->gid = line_gid;
         if (count >= 6 && fields[5].bytes > 0 && fields[5].text[0] == '/')
-            snprintf(identity->home, sizeof(identity->home), "%.*s", (int)fields[5].bytes,
-                     fields[5].text);
+            TEXT_FORMAT(identity->home, "%.*s", (int)fields[5].bytes, fields[5].text);
         snprintf(ret_name, name_bytes, "%.*s", (int)fields[0].bytes, fields[0].text);
         return true;
     }
@@ -164,9 +165,9 @@ int passwd_resolve(const struct passwd_files *files, const struct runtime_contai
     char user[256];
     char name[256];
     if (container->run_as_uid != RUNTIME_ID_UNSET)
-        snprintf(user, sizeof(user), "%lld", (long long)container->run_as_uid);
+        TEXT_FORMAT(user, "%lld", (long long)container->run_as_uid);
     else
-        snprintf(user, sizeof(user), "%s", container->user ? container->user : "");
+        TEXT_COPY(user, container->user ? container->user : "");
     char *group = strchr(user, ':');
     if (group != NULL)
         *group++ = 0;

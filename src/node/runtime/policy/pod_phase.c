@@ -5,6 +5,8 @@
 
 #include <sys/wait.h>
 
+#include "base/text.h"
+
 bool decide_restart(enum runtime_restart_policy policy, bool init_container, int exit_code)
 {
     switch (policy) {
@@ -62,10 +64,10 @@ void decide_termination(int wait_status, bool had_oom_kills, bool killed_by_us,
      * PID 1 (pid_namespaces(7)). */
     if (had_oom_kills && end->signal == SIGKILL && !killed_by_us) {
         reason = "OOMKilled";
-        snprintf(end->message, sizeof(end->message), "the memory limit was exceeded");
+        TEXT_FORMAT(end->message, "the memory limit was exceeded");
     } else if (had_oom_kills && end->exit_code != 0) {
-        snprintf(end->message, sizeof(end->message),
-                 "one of its processes was killed because the memory limit was exceeded");
+        TEXT_FORMAT(end->message,
+                    "one of its processes was killed because the memory limit was exceeded");
     }
-    snprintf(end->reason, sizeof(end->reason), "%s", reason);
+    TEXT_COPY(end->reason, reason);
 }

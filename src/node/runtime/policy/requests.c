@@ -21,7 +21,6 @@ static uint64_t peak_request(const struct runtime_pod *pod, uint64_t page_bytes,
 
 static uint64_t own_disk_bytes(const struct runtime_container *container, uint64_t page_bytes)
 {
-    (void)page_bytes;
     return container->resources.disk_request_bytes;
 }
 

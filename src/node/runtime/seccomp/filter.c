@@ -7,6 +7,7 @@
 
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "default_profile.h"
 #include "localhost_profile.h"
 #include "os/file.h"
@@ -21,7 +22,7 @@ static void name_kept(const struct managed_pod *pod, const struct runtime_contai
                       char path[static RUNTIME_PATH_BYTES_MAX])
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
-    (void)snprintf(text, sizeof(text), "c/%s/" KEPT_NAME, container->name);
+    TEXT_FORMAT(text, "c/%s/" KEPT_NAME, container->name);
     managed_pod_path(pod, path, text);
 }
 
@@ -46,7 +47,7 @@ static int open_profile(const char *directory, const char *name, struct error *e
     char path[FD_PATH_BYTES_MAX];
     bool is_file = fstat(place_fd, &status) == 0 && S_ISREG(status.st_mode);
     int fd = is_file ? open(fd_path(place_fd, path), O_RDONLY | O_CLOEXEC) : -1;
-    (void)close(place_fd);
+    close(place_fd);
     return fd >= 0 ? fd
                    : error_set(error, ERROR_INVALID, "the profile is not a readable regular file");
 }
@@ -60,7 +61,7 @@ static int read_profile(const char *directory, const char *name, struct buf *tex
         return -1;
     int result = file_read(AT_FDCWD, fd_path(fd, path), O_NONBLOCK, SECCOMP_LOCALHOST_BYTES_MAX,
                            text, error);
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
@@ -69,8 +70,7 @@ static int compile(const struct managed_pod *pod, const char *name, struct filte
 {
     char directory[RUNTIME_PATH_BYTES_MAX];
     buf_auto_t text = BUF_INIT;
-    (void)snprintf(directory, sizeof(directory), "%s/" RUNTIME_PROFILES_NAME,
-                   pod->runtime->data_dir);
+    TEXT_FORMAT(directory, "%s/" RUNTIME_PROFILES_NAME, pod->runtime->data_dir);
     if (read_profile(directory, name, &text, error) < 0)
         return -1;
     return seccomp_localhost_compile((struct bytes){text.data, text.size_bytes}, filter->caps_mask,

@@ -13,6 +13,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "bpf_export.h"
 
 #define ARGUMENTS_COUNT 6 /* Arguments per system call. */
@@ -335,7 +336,7 @@ static int add_rules(struct compiler *compiler, const json_t *root)
     if (list != NULL && !json_is_array(list))
         return profile_error(compiler, "syscalls", "is not a list");
     for (size_t i = 0; i < json_array_size(list); i++) {
-        (void)snprintf(where, sizeof(where), "syscalls[%zu]", i);
+        TEXT_FORMAT(where, "syscalls[%zu]", i);
         if (add_rule(compiler, json_array_get(list, i), where) < 0)
             return -1;
     }

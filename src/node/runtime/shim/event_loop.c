@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 
+#include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "pause_image.h"
@@ -94,7 +95,7 @@ static int open_signals(void)
     sigset_t set;
     static const int ignored[] = {SIGHUP, SIGINT, SIGTERM, SIGQUIT, SIGPIPE, SIGUSR1, SIGUSR2};
     for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
-        (void)signal(ignored[i], SIG_IGN);
+        signal(ignored[i], SIG_IGN);
     sigemptyset(&set);
     sigaddset(&set, SIGCHLD);
     sigprocmask(SIG_SETMASK, &set, NULL);
@@ -123,7 +124,7 @@ static int shim_init(struct shim *shim, const struct shim_args *args)
     ingress_proxy_init(&shim->ingress_proxy);
     buf_init(&shim->input, 2 * SHIM_FRAME_BYTES_MAX);
     buf_init(&shim->output, SHIM_QUEUE_BYTES_MAX);
-    snprintf(shim->build, sizeof(shim->build), "%s", args->build);
+    TEXT_COPY(shim->build, args->build);
     shim->idle_since_ms = shim_boot_ms();
     shim->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     shim->pause_image_fd = create_pause_image();

@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 
 #include "base/backoff.h"
+#include "base/text.h"
 #include "child/step.h"
 #include "child/sys.h"
 #include "codecs.h"
@@ -149,11 +150,11 @@ static void start(struct shim *shim)
     sigset_t term, before;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
-    (void)sigprocmask(SIG_BLOCK, &term, &before);
+    sigprocmask(SIG_BLOCK, &term, &before);
     pid_t pid = fork();
     if (pid == 0)
         exec_proxy(ingress_proxy);
-    (void)sigprocmask(SIG_SETMASK, &before, NULL);
+    sigprocmask(SIG_SETMASK, &before, NULL);
     if (pid < 0) {
         ingress_proxy->restart_ms = ingress_proxy->started_ms + PAUSE_MS_MAX;
         return;
@@ -234,7 +235,7 @@ void ingress_proxy_serve(struct shim *shim, uint64_t call_id, struct bytes body,
         }
         fd_close(ingress_proxy->exe_fd);
         ingress_proxy->exe_fd = exe_fd;
-        (void)snprintf(ingress_proxy->build, sizeof(ingress_proxy->build), "%s", launch.build);
+        TEXT_COPY(ingress_proxy->build, launch.build);
         changed = true;
     }
     if (changed || (ingress_proxy->process.pid == 0 && ingress_proxy->restart_ms == UINT64_MAX)) {

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "shim_internal.h"
@@ -47,11 +48,11 @@ static void rotate(struct logger *logger)
     uint32_t kept_max = logger->files_max > 1 ? logger->files_max - 1 : 0;
     fd_close(logger->fd);
     for (uint32_t i = kept_max; i > 0; i--) {
-        snprintf(to, sizeof(to), "%s.%u", logger->path, i);
+        TEXT_FORMAT(to, "%s.%u", logger->path, i);
         if (i == 1)
-            snprintf(from, sizeof(from), "%s", logger->path);
+            TEXT_COPY(from, logger->path);
         else
-            snprintf(from, sizeof(from), "%s.%u", logger->path, i - 1);
+            TEXT_FORMAT(from, "%s.%u", logger->path, i - 1);
         (void)rename(from, to); /* Ignore errors; older files may not exist. */
     }
     if (kept_max == 0)

@@ -285,7 +285,6 @@ static ssize_t receive(struct shim *shim, uint8_t *bytes, size_t size_bytes)
 static void connection_ready(struct shim *shim, struct watch *watch)
 {
     uint8_t bytes[READ_BYTES];
-    (void)watch;
     ssize_t count = receive(shim, bytes, sizeof(bytes));
     if (count > 0) {
         buf_append(&shim->input, bytes, (size_t)count);

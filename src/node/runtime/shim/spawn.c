@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "child/child.h"
 #include "child/hooks.h"
 #include "child/sys.h"
@@ -118,7 +119,7 @@ static int open_users(const struct process *process, struct pipes *pipes,
                       struct step_failure *failure)
 {
     char path[64];
-    (void)snprintf(path, sizeof(path), "/proc/%d/ns/user", (int)process->pid);
+    TEXT_FORMAT(path, "/proc/%d/ns/user", (int)process->pid);
     pipes->users_fd = open(path, O_RDONLY | O_CLOEXEC);
     if (pipes->users_fd >= 0)
         return 0;

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "child/child.h"
 #include "codecs.h"
 #include "protocol.h"
@@ -205,7 +206,7 @@ static void start_instance(struct shim *shim, uint64_t call_id, struct pod *pod,
     process_init(&instance->process, PROCESS_INSTANCE);
     instance->pod = pod;
     instance->attempt = launch->attempt;
-    snprintf(instance->name, sizeof(instance->name), "%s", launch->container.name);
+    TEXT_COPY(instance->name, launch->container.name);
     instance->output[0].fd = instance->output[1].fd = instance->channel.fd = -1;
     instance->input_fd = -1;
     LIST_INSERT_HEAD(&pod->instances, instance, in_pod);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "child/step.h"
 #include "codecs.h"
 #include "launch/launch_build.h"
@@ -74,7 +75,7 @@ static void on_container_reply(void *user, const struct shim_message *reply,
         container->started_wall_ms = reply->wall_ms;
     } else if (error->code != ERROR_UNAVAILABLE) {
         struct container_exit end = {.never_started = true, .wall_ms = wall_now_ms()};
-        snprintf(end.message, sizeof(end.message), "%s", error->message);
+        TEXT_COPY(end.message, error->message);
         container_on_exited(container, &end);
     }
 }
@@ -97,8 +98,7 @@ void call_signal(struct managed_container *container, int signal)
 
 static void on_stop_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
-    (void)reply;
-    (void)error; /* If the shim is gone, job_clear_pod() kills the pod's cgroup. */
+    /* If the shim is gone, job_clear_pod() kills the pod's cgroup. */
     managed_pod_on_stopped(user);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "child/step.h"
 
 #define READ_BYTES ((size_t)64 << 10)
@@ -69,7 +70,7 @@ static void handle_reply(struct shim_client *client, const struct shim_message *
     struct error error = {.code = code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_IO,
                           .errnum = reply->failure.errnum};
     if (reply->failure.text != NULL)
-        snprintf(error.message, sizeof(error.message), "%s", reply->failure.text);
+        TEXT_COPY(error.message, reply->failure.text);
     if (reply->failure.step != STEP_NONE)
         error_prefix(&error, "%s", step_name(reply->failure.step));
     deliver(pending, NULL, &error);
@@ -113,7 +114,6 @@ static bool handle_input(struct shim_client *client)
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct shim_client *client = handle->data;
-    (void)suggested_bytes;
     *ret_buffer = uv_buf_init(client->read_bytes, sizeof(client->read_bytes));
 }
 
@@ -202,7 +202,7 @@ static void on_passed(uv_handle_t *handle)
 static void on_written(uv_write_t *request, int status)
 {
     struct write_request *write = request->data;
-    (void)status; /* The read side detects a broken connection. */
+    /* The read side detects a broken connection. */
     mem_free(write->data);
     if (write->has_passed)
         uv_close((uv_handle_t *)&write->passed, on_passed);

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "common/unix_socket.h"
 #include "os/clock.h"
@@ -38,7 +39,7 @@ struct hello {
 static int open_dir(const char *run_dir, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/shim", run_dir);
+    TEXT_FORMAT(path, "%s/shim", run_dir);
     if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0700) < 0)
         return error_set_errno(error, errno, "%s", path);
     int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -136,7 +137,7 @@ static int send_hello(int fd, int64_t timeout_ms, struct hello *ret_hello, struc
     *ret_hello = (struct hello){
         .pods_count = reply.in_use_count, .protocol = reply.protocol, .pid = reply.pid};
     if (reply.build != NULL)
-        snprintf(ret_hello->build, sizeof(ret_hello->build), "%s", reply.build);
+        TEXT_COPY(ret_hello->build, reply.build);
     arena_fini(&arena);
     return result;
 }
@@ -157,7 +158,7 @@ int runtime_check_shim(const char *run_dir, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     struct hello hello;
-    snprintf(path, sizeof(path), "%s/shim", run_dir);
+    TEXT_FORMAT(path, "%s/shim", run_dir);
     fd_auto_t dir_fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     fd_auto_t fd = dir_fd >= 0 ? unix_socket_connect(dir_fd, SOCKET_NAME) : -1;
     if (fd < 0 || send_hello(fd, CHECK_MS_MAX, &hello, &ERROR_INIT) < 0 || hello.pods_count == 0)
@@ -229,7 +230,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
         }
         link->fd = fd;
         link->shim_pid = hello.pid;
-        snprintf(link->build, sizeof(link->build), "%s", hello.build);
+        TEXT_COPY(link->build, hello.build);
         return 0;
     }
     return error_set(error, ERROR_INTERNAL,
@@ -239,7 +240,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
 bool shim_link_was_used(const char *run_dir)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/shim", run_dir);
+    TEXT_FORMAT(path, "%s/shim", run_dir);
     return access(path, F_OK) == 0;
 }
 
@@ -262,7 +263,7 @@ int shim_link_open(const struct link_config *config, struct link *ret_link, stru
         return -1;
     }
     int result = handshake(config, dir_fd, fd, &image, &link, error);
-    snprintf(link.own_build, sizeof(link.own_build), "%s", image.build);
+    TEXT_COPY(link.own_build, image.build);
     shim_image_close(&image);
     close(dir_fd);
     if (result < 0)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "codecs.h"
 #include "common/unix_socket.h"
 #include "os/file.h"
@@ -30,8 +31,8 @@ void ingress_proxy_send_config(void *user)
     char dir[RUNTIME_PATH_BYTES_MAX + 16];
     if (runtime->client == NULL || !runtime->ingress_proxy_wanted || runtime->quitting)
         return;
-    (void)snprintf(exe, sizeof(exe), "/proc/%d/exe", (int)getpid());
-    (void)snprintf(dir, sizeof(dir), "%s/shim", runtime->run_dir);
+    TEXT_FORMAT(exe, "/proc/%d/exe", (int)getpid());
+    TEXT_FORMAT(dir, "%s/shim", runtime->run_dir);
     const struct launch_ingress_proxy launch = {
         .exe = runtime->shim_exe != NULL ? runtime->shim_exe : exe,
         .build = runtime->build,
@@ -65,7 +66,7 @@ void runtime_serve_ingress_proxy(struct runtime *runtime,
 int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error)
 {
     char dir[RUNTIME_PATH_BYTES_MAX + 16];
-    (void)snprintf(dir, sizeof(dir), "%s/shim", runtime->run_dir);
+    TEXT_FORMAT(dir, "%s/shim", runtime->run_dir);
     fd_auto_t dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = dir_fd >= 0 ? unix_socket_connect(dir_fd, "edge") : -1;
     return fd >= 0 ? fd : error_set_errno(error, errno, "%s/edge", dir);

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "shim/shim_args.h"
 
@@ -94,7 +95,7 @@ void shim_image_close(struct shim_image *image)
 static int open_procs(const char *dir, struct starter *starter, struct error *error)
 {
     char path[4096];
-    snprintf(path, sizeof(path), "%s/cgroup.procs", dir);
+    TEXT_FORMAT(path, "%s/cgroup.procs", dir);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return error_set_errno(error, errno, "%s", path);
@@ -108,8 +109,8 @@ static int starter_open(struct starter *starter, const struct shim_image *image,
 {
     *starter =
         (struct starter){.image_fd = image->fd, .listen_fd = -1, .null_fd = -1, .log_fd = -1};
-    snprintf(starter->build, sizeof(starter->build), "%s", image->build);
-    snprintf(starter->idle, sizeof(starter->idle), "%u", idle_ms);
+    TEXT_COPY(starter->build, image->build);
+    TEXT_FORMAT(starter->idle, "%u", idle_ms);
     /* Copy the socket above SHIM_LISTEN_FD, so that it cannot collide with the later dup2(). */
     starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, SHIM_LISTEN_FD + 1);
     starter->null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);

@@ -7,6 +7,7 @@
 #include <sys/file.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "os/file.h"
 
@@ -14,7 +15,7 @@ static void bundle_path(const struct managed_pod *pod, const char *container, co
                         char path[static RUNTIME_PATH_BYTES_MAX])
 {
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
-    (void)snprintf(rest, sizeof(rest), "bundles/%s%s", container, file);
+    TEXT_FORMAT(rest, "bundles/%s%s", container, file);
     managed_pod_path(pod, path, rest);
 }
 

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "logs/log_history.h"
 #include "os/space.h"
@@ -90,8 +91,8 @@ static void measure_pod(const struct eviction_job *job, struct evict_pod *pod, u
         struct evict_part *part = &pod->parts[i];
         for (size_t j = 0; j < 2 && places[part->is_volume][j] != NULL; j++) {
             char path[RUNTIME_PATH_BYTES_MAX];
-            snprintf(path, sizeof(path), "%s/pods/%s/%s", job->runtime->data_dir, pod->id,
-                     places[part->is_volume][j]);
+            TEXT_FORMAT(path, "%s/pods/%s/%s", job->runtime->data_dir, pod->id,
+                        places[part->is_volume][j]);
             int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
             if (fd < 0)
                 continue;
@@ -108,7 +109,7 @@ static void measure_pod(const struct eviction_job *job, struct evict_pod *pod, u
 static void measure_etc(const struct eviction_job *job, struct evict_pod *pod)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/pods/%s", job->runtime->data_dir, pod->id);
+    TEXT_FORMAT(path, "%s/pods/%s", job->runtime->data_dir, pod->id);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return;
@@ -287,11 +288,10 @@ static void report_pressure(struct runtime *runtime, const struct evict_disk *di
     eviction->pressures_count += is_low;
     const uint64_t reserve_bytes = space_level_bytes(disk->total_bytes, SPACE_PODS);
     if (disk->free_bytes < reserve_bytes)
-        snprintf(reason, sizeof(reason),
-                 "disk is almost full: %s has less than its reserve of %llu MiB free",
-                 runtime->data_dir, (unsigned long long)((reserve_bytes + (1 << 19)) >> 20));
+        TEXT_FORMAT(reason, "disk is almost full: %s has less than its reserve of %llu MiB free",
+                    runtime->data_dir, (unsigned long long)((reserve_bytes + (1 << 19)) >> 20));
     else
-        snprintf(reason, sizeof(reason), "disk is running out of inodes in %s", runtime->data_dir);
+        TEXT_FORMAT(reason, "disk is running out of inodes in %s", runtime->data_dir);
     if (runtime->callbacks.on_disk_low != NULL)
         runtime->callbacks.on_disk_low(runtime->callbacks.user, is_low ? reason : NULL);
 }

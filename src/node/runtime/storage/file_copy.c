@@ -334,7 +334,7 @@ static int displace(const struct copying *copying, const char *path, const struc
     fd_auto_t fd = openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     unsigned number = 0;
     do
-        (void)snprintf(aside, sizeof(aside), "replaced-%u", ++number);
+        snprintf(aside, sizeof(aside), "replaced-%u", ++number);
     while (number < COPY_ASIDE_MAX &&
            fstatat(state_fd, aside, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0);
     if (!is_at_rest(fd, old)) {
@@ -359,7 +359,7 @@ static int displace(const struct copying *copying, const char *path, const struc
 
 static int settle_copy(const struct copying *copying, const char *path)
 {
-    (void)json_object_del(copying->kept, path);
+    json_object_del(copying->kept, path);
     return 0;
 }
 
@@ -383,7 +383,7 @@ static int write_copy(struct copying *copying, const char *path)
         return -1;
     json_t *copied = json_object_get(copying->files, path);
     if (json_object_get(copying->kept, path) == NULL)
-        (void)json_object_set(copying->kept, path, copied != NULL ? copied : json_null());
+        json_object_set(copying->kept, path, copied != NULL ? copied : json_null());
     report_kept(copying, "", path);
     buf_printf(&skipped, FILE_COPY_STATE_NAME "/" COPY_SKIPPED_NAME "/%s", path);
     return place_staged(copying, buf_text(&skipped), 0);
@@ -456,7 +456,7 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
             return -1;
         if (!is_too_deep(path + strlen(copying->prefix)) && delete_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot delete %.200s", path);
-        (void)json_object_del(copying->files, path);
+        json_object_del(copying->files, path);
     }
     JSON_OBJECT_FOREACH (path, hash, copying->wanted) {
         if (check_canceled(copying, error) < 0)
@@ -467,7 +467,7 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
             return error_set_errno(error, errno, "cannot write %.200s", path);
         if (is_new_writer)
             hand_over(copying, path);
-        (void)json_object_set(copying->files, path, hash);
+        json_object_set(copying->files, path, hash);
     }
     return 0;
 }
@@ -519,7 +519,7 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     const json_t *last = json_object_get(versions, buf_text(&key));
     copying->files = json_object_get(index, "files");
     if (!json_is_object(json_object_get(index, "kept")))
-        (void)json_object_set_new(index, "kept", json_object());
+        json_object_set_new(index, "kept", json_object());
     copying->kept = json_object_get(index, "kept");
     if (copy->image.layers_count > 0 && !json_equal(version, last) &&
         read_wanted(copying, error) < 0)
@@ -538,11 +538,11 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     if (apply_changes(copying, last == NULL && copy->is_writer && copying->uid != 0, error) < 0) {
         /* The directory matches neither version now, so a return to the last one has work to do. */
         if (last != NULL)
-            (void)json_object_set_new(versions, buf_text(&key), json_null());
+            json_object_set_new(versions, buf_text(&key), json_null());
         (void)write_index(copying, index, &ERROR_INIT);
         return -1;
     }
-    (void)json_object_set(versions, buf_text(&key), version);
+    json_object_set(versions, buf_text(&key), version);
     return write_index(copying, index, error);
 }
 

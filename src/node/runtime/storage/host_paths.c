@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
@@ -136,7 +137,7 @@ static int prepare_foreign_paths(void *context)
         if (host_path_prepare(spec, volume, &paths->error) < 0 ||
             (volume->persistent && spec->has_fs_group &&
              host_path_apply_group(volume->host_path, spec->fs_group, &paths->error) < 0)) {
-            (void)error_prefix(&paths->error, "volume %s", volume->name);
+            error_prefix(&paths->error, "volume %s", volume->name);
             return 0;
         }
     }
@@ -154,9 +155,8 @@ static void on_slow_path(void *user)
     struct host_paths *paths = user;
     struct managed_pod *pod = paths->pod;
     char text[sizeof(pod->message)];
-    (void)snprintf(text, sizeof(text),
-                   "waiting for host path %.160s: its file system is slow or does not respond",
-                   paths->path);
+    TEXT_FORMAT(text, "waiting for host path %.160s: its file system is slow or does not respond",
+                paths->path);
     utf8_repair(text);
     if (strcmp(text, pod->message) != 0)
         managed_pod_mark_dirty(pod);
@@ -172,7 +172,7 @@ void host_paths_cancel(struct managed_pod *pod)
     if (paths->child != NULL)
         pool_child_cancel(paths->child);
     deadline_cancel(&pod->runtime->deadlines, &paths->timer);
-    (void)munmap(paths, sizeof(*paths));
+    munmap(paths, sizeof(*paths));
     pod->host_paths = NULL;
 }
 
@@ -183,7 +183,7 @@ static void on_paths_prepared(void *context, int errnum)
     void (*done)(struct managed_pod *, const struct error *) = paths->done;
     struct error error = paths->error;
     if (errnum != 0)
-        (void)error_set_errno(&error, errnum, "cannot check host path %s", paths->path);
+        error_set_errno(&error, errnum, "cannot check host path %s", paths->path);
     paths->child = NULL;
     host_paths_cancel(pod);
     done(pod, error.code != ERROR_NONE ? &error : NULL);
@@ -212,7 +212,7 @@ void host_paths_begin(struct managed_pod *pod,
     struct host_paths *paths =
         mmap(NULL, sizeof(*paths), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (paths == MAP_FAILED) {
-        (void)error_set_errno(&error, errno, "cannot check host path %s", first);
+        error_set_errno(&error, errno, "cannot check host path %s", first);
         done(pod, &error);
         return;
     }
@@ -246,6 +246,6 @@ void host_paths_blame(const struct managed_pod *pod, const struct runtime_contai
                        text.size_bytes == 0 ? "a volume may not be responding:" : ",", volume->name,
                        is_remote ? volume->remote.server : volume->host_path);
     }
-    (void)snprintf(ret_text, RUNTIME_MESSAGE_BYTES_MAX, "%s", buf_text(&text));
+    snprintf(ret_text, RUNTIME_MESSAGE_BYTES_MAX, "%s", buf_text(&text));
     utf8_repair(ret_text);
 }

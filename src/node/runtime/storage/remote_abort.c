@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/thread.h"
 
@@ -29,7 +30,7 @@ static void *run(void *context)
     if (unshare(CLONE_FS) == 0 && setns(abort_job->namespace_fd, CLONE_NEWNS) == 0)
         for (size_t i = 0; i < abort_job->paths_count; i++)
             (void)umount2(abort_job->paths[i], MNT_FORCE | UMOUNT_NOFOLLOW);
-    (void)close(abort_job->namespace_fd);
+    close(abort_job->namespace_fd);
     mem_free(abort_job);
     atomic_flag_clear(&is_busy);
     return NULL;
@@ -44,10 +45,10 @@ static struct abort_job *prepare(const struct managed_pod *pod)
     for (size_t i = 0; i < count; i++) {
         if (pod->spec.volumes[i].kind != RUNTIME_VOLUME_REMOTE)
             continue;
-        (void)snprintf(text, sizeof(text), "volumes/%s", pod->spec.volumes[i].name);
+        TEXT_FORMAT(text, "volumes/%s", pod->spec.volumes[i].name);
         managed_pod_path(pod, abort_job->paths[abort_job->paths_count++], text);
     }
-    (void)snprintf(text, sizeof(text), "/proc/%d/ns/mnt", (int)pod->pause_pid);
+    TEXT_FORMAT(text, "/proc/%d/ns/mnt", (int)pod->pause_pid);
     abort_job->namespace_fd = open(text, O_RDONLY | O_CLOEXEC);
     return abort_job;
 }
@@ -60,7 +61,7 @@ void remote_abort_requests(const struct managed_pod *pod)
     struct abort_job *abort_job = prepare(pod);
     if (abort_job->namespace_fd >= 0 &&
         thread_start(&thread, 0, run, abort_job, &ERROR_INIT) == 0) {
-        (void)pthread_detach(thread);
+        pthread_detach(thread);
         return;
     }
     fd_close(abort_job->namespace_fd);

@@ -51,15 +51,15 @@ static bool is_empty(int dir_fd, const char *name)
     if (dir == NULL)
         return false;
     bool has_nothing = next_name(dir) == NULL && errno == 0;
-    (void)closedir(dir);
+    closedir(dir);
     return has_nothing;
 }
 
 /* The volume may be a link to another file system, and the copy is renamed into it. */
 static const char *staging_path(const char *volume_dir, char path[static RUNTIME_PATH_BYTES_MAX])
 {
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/../%s.seed", volume_dir,
-                   strrchr(volume_dir, '/') + 1);
+    snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/../%s.seed", volume_dir,
+             strrchr(volume_dir, '/') + 1);
     return path;
 }
 
@@ -98,7 +98,7 @@ static void *open_source(void *context)
     fd_auto_t path_fd = root_fd < 0 ? -1 : root_open(root_fd, source->seed->image_path, false);
     source->fd = path_fd < 0 ? -1 : openat(path_fd, ".", DIRECTORY_FLAGS);
     if (source->fd < 0 && (root_fd < 0 || (errno != ENOENT && errno != ENOTDIR)))
-        (void)step_fail(&source->failure, STEP_VOLUME, errno, "cannot open the directory");
+        step_fail(&source->failure, STEP_VOLUME, errno, "cannot open the directory");
     return NULL;
 }
 
@@ -108,7 +108,7 @@ int seed_open_in_image(const struct seed *seed, int *ret_fd, struct error *error
     pthread_t thread;
     if (thread_start(&thread, 0, open_source, &source, error) < 0)
         return -1;
-    (void)pthread_join(thread, NULL);
+    pthread_join(thread, NULL);
     *ret_fd = source.fd;
     return source.failure.step == STEP_NONE ? 0
                                             : error_set(error, ERROR_IO, "%s", source.failure.text);
@@ -189,7 +189,7 @@ static int finish(const char *staging, int volume_fd, struct error *error)
     if (result < 0 || dirtree_remove_contents(staging_fd, 0) < 0 || rmdir(staging) < 0)
         result = error_set_errno(error, errno, "cannot move the copy into the volume");
     if (ready != NULL)
-        (void)closedir(ready);
+        closedir(ready);
     return result;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
 
@@ -49,7 +50,7 @@ void runtime_empty_trash(struct runtime *runtime)
 bool runtime_discard(struct runtime *runtime, int dir_fd, const char *name)
 {
     char to[RUNTIME_PATH_BYTES_MAX];
-    snprintf(to, sizeof(to), "%s/trash/discarded-%s", runtime->data_dir, name);
+    TEXT_FORMAT(to, "%s/trash/discarded-%s", runtime->data_dir, name);
     if (renameat(dir_fd, name, AT_FDCWD, to) < 0)
         return false;
     runtime_empty_trash(runtime);

@@ -5,8 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/status/kept_files.h"
 #include "base/memory.h"
+#include "base/status/kept_files.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "common/arena.h"
 #include "file_copy.h"
@@ -42,7 +43,7 @@ static const char *copy_pod_path(struct volume_job *job, const char *rest)
 static const char *copy_volume_path(struct volume_job *job, const struct runtime_volume *volume)
 {
     char rest[RUNTIME_NAME_CHARS_MAX + 16];
-    snprintf(rest, sizeof(rest), "volumes/%s", volume->name);
+    TEXT_FORMAT(rest, "volumes/%s", volume->name);
     return volume->persistent ? arena_text(&job->arena, volume->host_path)
                               : copy_pod_path(job, rest);
 }
@@ -155,10 +156,10 @@ static void done(struct worker_job *worker_job, bool closing)
     if (job->pod != NULL)
         job->pod->volume_job = NULL;
     if (job->pod != NULL && job->kept.size_bytes > 0) {
-        snprintf(job->pod->warning, sizeof(job->pod->warning),
-                 KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME
-                                   "/skipped): %.140s",
-                 buf_text(&job->kept));
+        TEXT_FORMAT(job->pod->warning,
+                    KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME
+                                      "/skipped): %.140s",
+                    buf_text(&job->kept));
         utf8_repair(job->pod->warning);
     }
     if (job->pod != NULL && !closing)

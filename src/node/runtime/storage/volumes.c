@@ -7,6 +7,7 @@
 
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "host_paths.h"
@@ -25,7 +26,7 @@ int volumes_create(const struct managed_pod *pod, struct error *error)
         const struct runtime_volume *volume = &pod->spec.volumes[i];
         const struct volume_driver *driver = volume_driver_of(volume);
         char text[128], path[RUNTIME_PATH_BYTES_MAX];
-        snprintf(text, sizeof(text), "volumes/%s", volume->name);
+        TEXT_FORMAT(text, "volumes/%s", volume->name);
         managed_pod_path(pod, path, text);
         if ((driver->prepare != NULL && driver->prepare(&pod->spec, volume, path, error) < 0) ||
             (!host_path_is_foreign(pod, volume) &&
@@ -131,7 +132,7 @@ int volumes_write_etc(const struct managed_pod *pod, const struct address *addre
     buf_init(&resolver, 2 * RESOLV_CONF_BYTES_MAX);
     arena_init(&arena, 0);
     const char *hostname = launch_hostname(pod, &arena);
-    snprintf(line, sizeof(line), "%s\n", hostname);
+    TEXT_FORMAT(line, "%s\n", hostname);
     if (pod->spec.resolv_conf == NULL || pod->spec.extends_host_resolver)
         read_resolver(pod->spec.host_network, pod->runtime->ingress_proxy.dns_ip, &resolver);
     if (pod->spec.resolv_conf != NULL && pod->spec.extends_host_resolver)
@@ -156,8 +157,8 @@ static void discard(const struct managed_pod *pod, const char *place)
     const char *base = strrchr(place, '/');
     managed_pod_path(pod, from, place);
     for (unsigned i = 0; i < 100000; i++) {
-        snprintf(to, sizeof(to), "%s/trash/%s-%s.%u", pod->runtime->data_dir, pod->spec.id,
-                 base ? base + 1 : place, i);
+        TEXT_FORMAT(to, "%s/trash/%s-%s.%u", pod->runtime->data_dir, pod->spec.id,
+                    base ? base + 1 : place, i);
         if (rename(from, to) == 0 || (errno != ENOTEMPTY && errno != EEXIST))
             return;
     }
@@ -166,7 +167,7 @@ static void discard(const struct managed_pod *pod, const char *place)
 void volumes_discard_layer(const struct managed_pod *pod, const char *container)
 {
     char place[RUNTIME_NAME_CHARS_MAX + 8];
-    snprintf(place, sizeof(place), "c/%s", container);
+    TEXT_FORMAT(place, "c/%s", container);
     discard(pod, place);
 }
 

@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "driver.h"
 
 #define SHM_BYTES (UINT64_C(64) << 20) /* Default size of /dev/shm in Docker and Kubernetes. */
@@ -61,10 +62,10 @@ static int mount_huge_pages(const struct volume_mount *request, struct step_fail
 {
     const struct launch_pod *launch = request->launch;
     char options[160];
-    snprintf(options, sizeof(options), "mode=777,uid=%u,gid=%u,pagesize=%llu,size=%llu",
-             launch->users_base, launch->users_base + launch->fs_group,
-             (unsigned long long)request->volume->page_bytes,
-             (unsigned long long)request->volume->size_limit_bytes);
+    TEXT_FORMAT(options, "mode=777,uid=%u,gid=%u,pagesize=%llu,size=%llu", launch->users_base,
+                launch->users_base + launch->fs_group,
+                (unsigned long long)request->volume->page_bytes,
+                (unsigned long long)request->volume->size_limit_bytes);
     if (mount("nodev", request->target, "hugetlbfs", MS_NOSUID | MS_NODEV, options) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot mount hugetlbfs for %s",
                          request->volume->name);

@@ -96,7 +96,7 @@ static int probe_server(const char *ip, uint16_t port, char ret_own[static ADDRE
         result = getsockname(fd, &sockaddr.sa, &size_bytes);
     if (result == 0) {
         address = sockaddr_to_address(&sockaddr.sa);
-        (void)address_format_ip(address.ip, ret_own);
+        address_format_ip(address.ip, ret_own);
     }
     return result;
 }

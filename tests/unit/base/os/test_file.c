@@ -7,6 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 #define LIMIT_BYTES 32768 /* A multiple of the size of one read. */
 
 static char path[64];
@@ -15,7 +17,7 @@ static void create_file(off_t size_bytes)
 {
     int fd = memfd_create("test", 0);
     ck_assert_int_eq(ftruncate(fd, size_bytes), 0);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", fd);
 }
 
 START_TEST(a_file_is_read_up_to_the_limit)

@@ -13,7 +13,6 @@ __typeof__(__wrap_statvfs) __wrap_statvfs64 __attribute__((alias("__wrap_statvfs
 
 int __wrap_statvfs(const char *path, struct statvfs *ret_info)
 {
-    (void)path;
     *ret_info = reported;
     return 0;
 }

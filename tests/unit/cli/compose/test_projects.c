@@ -15,6 +15,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "source.h"
 
@@ -66,14 +67,13 @@ static FILE *create_file(const char *name)
 
 static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *walk)
 {
-    (void)info, (void)type, (void)walk;
     return remove(path);
 }
 
 static void enter_directory(void)
 {
     memset(root + strlen(root) - 6, 'X', 6);
-    (void)umask(022);
+    umask(022);
     ck_assert(mkdtemp(root) != NULL && chdir(root) == 0);
     ck_assert(mkdir("shop", 0755) == 0 && chdir("shop") == 0);
 }
@@ -133,7 +133,7 @@ static size_t write_project(const json_t *lines, size_t first, json_t *expectati
             file = create_file(line + 4);
         } else if (line[0] != '\0') {
             file = file != NULL ? file : create_file("compose.yaml");
-            (void)fprintf(file, "%s\n", line);
+            fprintf(file, "%s\n", line);
         }
     }
     ck_assert(file == NULL || fclose(file) == 0);
@@ -150,7 +150,7 @@ static bool passes(const char *title, const json_t *expectations, bool converts,
             (text_at(expectations, i)[0] == '+'))
             unmet = text_at(expectations, i);
     if (unmet != NULL)
-        (void)fprintf(stderr, "%s: unexpected: %s\n%s\n\n", title, unmet, output);
+        fprintf(stderr, "%s: unexpected: %s\n%s\n\n", title, unmet, output);
     compose_project_free(project);
     free(output);
     return unmet == NULL;
@@ -358,15 +358,15 @@ START_TEST(exponential_projects_are_rejected)
     static const char *const messages[] = {"values in one file", "expands to more",
                                            "expands to more"};
     FILE *file = create_file(_i == 1 ? ".env" : "compose.yaml");
-    (void)fputs(_i == 0 ? "x-0: &a0 [a]\n" : _i == 1 ? "A0=a\n" : "include: [f0]\n", file);
+    fputs(_i == 0 ? "x-0: &a0 [a]\n" : _i == 1 ? "A0=a\n" : "include: [f0]\n", file);
     for (int i = 0; i < 30; i++) {
         char name[8], text[4096];
         if (_i == 0)
-            (void)fprintf(file, "x-%d: &a%d [*a%d, *a%d]\n", i + 1, i + 1, i, i);
+            fprintf(file, "x-%d: &a%d [*a%d, *a%d]\n", i + 1, i + 1, i, i);
         else if (_i == 1)
-            (void)fprintf(file, "A%d=${A%d}${A%d}\n", i + 1, i, i);
-        (void)snprintf(name, sizeof(name), "f%d", i);
-        (void)snprintf(text, sizeof(text), "include: [f%d, f%d]\nx-a: a%04000d\n", i + 1, i + 1, 0);
+            fprintf(file, "A%d=${A%d}${A%d}\n", i + 1, i, i);
+        TEXT_FORMAT(name, "f%d", i);
+        TEXT_FORMAT(text, "include: [f%d, f%d]\nx-a: a%04000d\n", i + 1, i + 1, 0);
         write_file(name, i < 29 ? text : "services: {}\n");
     }
     ck_assert_int_eq(fclose(file), 0);

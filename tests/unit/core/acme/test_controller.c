@@ -55,8 +55,8 @@ static void apply(const char *manifest)
     struct model_objects objects;
     struct model_issues issues;
     ck_assert_int_eq(model_load(manifest, strlen(manifest), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, 0, CORE_APPLY, model_key_format(&objects.items[0].key, key),
-                        objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, model_key_format(&objects.items[0].key, key),
+                  objects.items[0].canonical, CORE_ACK_LOCAL, 0);
     model_objects_fini(&objects);
     model_issues_fini(&issues);
 }
@@ -79,14 +79,12 @@ static size_t look(void)
 static int seal(void *context, const char *key, struct bytes canonical, struct buf *sealed,
                 struct error *error)
 {
-    (void)context, (void)key;
     buf_append_bytes(sealed, canonical);
     return lacks_key ? error_set(error, ERROR_UNAVAILABLE, "there is no key") : 0;
 }
 
 static bool validate(void *context, const char *name, const char *token, const char *expected)
 {
-    (void)context, (void)name, (void)token, (void)expected;
     return true;
 }
 
@@ -153,8 +151,8 @@ END_TEST
 START_TEST(an_entry_goes_with_its_ingress_and_its_order)
 {
     run(20000);
-    (void)cluster_write(&c, 0, CORE_DELETE, "ingresses.networking.k8s.io/default/web", "",
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "ingresses.networking.k8s.io/default/web", "", CORE_ACK_LOCAL,
+                  0);
     run(60000);
     ck_assert_uint_eq(look(), 1);
     cluster_run(&c, 600000);
@@ -165,19 +163,18 @@ END_TEST
 
 START_TEST(a_gateway_gets_a_certificate_in_its_own_namespace)
 {
-    (void)cluster_write(&c, 0, CORE_DELETE, "ingresses.networking.k8s.io/default/web", "",
-                        CORE_ACK_LOCAL, 0);
-    (void)cluster_write(&c, 0, CORE_APPLY, "custom:GatewayClass.gateway.networking.k8s.io//c",
-                        "{\"spec\":{\"controllerName\":\"shoal.dev/gateway\"}}", CORE_ACK_LOCAL, 0);
-    (void)cluster_write(
-        &c, 0, CORE_APPLY, "custom:Gateway.gateway.networking.k8s.io/default/web",
-        "{\"metadata\":{\"annotations\":{\"kubernetes.io/tls-acme\":\"true\"}},\"spec\":{"
-        "\"gatewayClassName\":\"c\",\"listeners\":["
-        "{\"hostname\":\"a.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
-        "\"certificateRefs\":[{\"name\":\"tls\"}]}},"
-        "{\"hostname\":\"b.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
-        "\"certificateRefs\":[{\"name\":\"foreign\",\"namespace\":\"other\"}]}}]}}",
-        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "ingresses.networking.k8s.io/default/web", "", CORE_ACK_LOCAL,
+                  0);
+    cluster_write(&c, 0, CORE_APPLY, "custom:GatewayClass.gateway.networking.k8s.io//c",
+                  "{\"spec\":{\"controllerName\":\"shoal.dev/gateway\"}}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, "custom:Gateway.gateway.networking.k8s.io/default/web",
+                  "{\"metadata\":{\"annotations\":{\"kubernetes.io/tls-acme\":\"true\"}},\"spec\":{"
+                  "\"gatewayClassName\":\"c\",\"listeners\":["
+                  "{\"hostname\":\"a.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
+                  "\"certificateRefs\":[{\"name\":\"tls\"}]}},"
+                  "{\"hostname\":\"b.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
+                  "\"certificateRefs\":[{\"name\":\"foreign\",\"namespace\":\"other\"}]}}]}}",
+                  CORE_ACK_LOCAL, 0);
     run(20000);
     ck_assert(cluster_has(&c, 0, SECRET));
     ck_assert_uint_eq(json_array_size(server.orders), 1);

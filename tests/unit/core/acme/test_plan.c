@@ -11,6 +11,7 @@
 #include "acme_server.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "controllers.h"
 #include "model/encoding/json_field.h"
@@ -104,8 +105,8 @@ static void put_ingress(const struct acme_subject *subject, const char *annotati
 static void put_secret(const char *host, uint64_t lifetime_ms, bool forges)
 {
     char chain[128];
-    (void)snprintf(chain, sizeof(chain), "%" PRIu64 " %" PRIu64 " own ,%s,", server.now_wall_ms,
-                   server.now_wall_ms + lifetime_ms, host);
+    TEXT_FORMAT(chain, "%" PRIu64 " %" PRIu64 " own ,%s,", server.now_wall_ms,
+                server.now_wall_ms + lifetime_ms, host);
     apply("{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, metadata: {name: tls, "
           "annotations: {shoal.dev/acme-server: '" ACME_SERVER_URL "', shoal.dev/acme-fingerprint: "
           "'%016" PRIx64 "'}}, stringData: {tls.crt: '%s', tls.key: own}}",
@@ -158,7 +159,6 @@ static int change_faulty(void *context, const json_t *provider, const struct acm
 
 static uint64_t only_node(void *context, const char *key)
 {
-    (void)context, (void)key;
     return c.peers[0].node;
 }
 
@@ -222,7 +222,6 @@ static void expect(size_t orders_count, const char *problem)
 
 static bool validate(void *context, const char *host, const char *token, const char *expected)
 {
-    (void)context, (void)host, (void)token, (void)expected;
     return is_reachable;
 }
 
@@ -497,8 +496,8 @@ START_TEST(a_certificate_earns_no_free_renewal_from_another_ca)
           "'https://other.test/', namespaceOrdersPerHour: 0}}");
     put_ingress(&web, "cert-manager.io/cluster-issuer: other", "a.test", "");
     json_t *secret = read_secret();
-    (void)json_object_set_new(field_at(secret, "metadata.annotations"), "shoal.dev/acme-server",
-                              json_string("https://other.test/"));
+    json_object_set_new(field_at(secret, "metadata.annotations"), "shoal.dev/acme-server",
+                        json_string("https://other.test/"));
     char *text = json_dumps(secret, 0);
     apply("%s", text);
     free(text);
@@ -557,9 +556,9 @@ END_TEST
 static void put_provider(const char *domains)
 {
     char settings[512];
-    (void)snprintf(settings, sizeof(settings),
-                   "dns01: {httpreq: {endpoint: 'https://dns'}, secretName: dns, domains: [%s]}",
-                   domains);
+    TEXT_FORMAT(settings,
+                "dns01: {httpreq: {endpoint: 'https://dns'}, secretName: dns, domains: [%s]}",
+                domains);
     put_issuer(settings);
     apply("{apiVersion: v1, kind: Secret, metadata: {namespace: kube-system, name: dns}, "
           "stringData: {password: pw}}");

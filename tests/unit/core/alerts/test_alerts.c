@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 
 #define RECEIVER     ALERTS_RECEIVER_PREFIX "hook"
@@ -78,8 +79,8 @@ static void run(int seconds)
 static struct alerts_problem *add(const char *namespace_name, const char *key)
 {
     size_t i = problems_count++;
-    (void)snprintf(keys[i], sizeof(keys[i]), "%s", key);
-    (void)snprintf(namespaces[i], sizeof(namespaces[i]), "%s", namespace_name);
+    TEXT_COPY(keys[i], key);
+    TEXT_COPY(namespaces[i], namespace_name);
     problems[i] = (struct alerts_problem){.key = keys[i],
                                           .reason = "Broken",
                                           .severity = "error",
@@ -95,8 +96,8 @@ static void add_many(int namespaces_count, int count)
 {
     for (int i = 0; i < namespaces_count * count; i++) {
         char name[16], key[64];
-        (void)snprintf(name, sizeof(name), "n%d", i / count);
-        (void)snprintf(key, sizeof(key), "namespace/%s/%d-%d", name, i, (int)c.now_ms);
+        TEXT_FORMAT(name, "n%d", i / count);
+        TEXT_FORMAT(key, "namespace/%s/%d-%d", name, i, (int)c.now_ms);
         (void)add(name, key);
     }
 }

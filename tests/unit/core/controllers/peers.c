@@ -81,7 +81,6 @@ bool peers_write(void *context, const struct control_write *write)
 
 static void publish_status(void *context)
 {
-    (void)context;
 }
 
 /* ---- time */
@@ -189,7 +188,7 @@ static void write_progress(const char *job_key, json_t *more)
         json_pack("{s:s, s:I, s:s, s:{s:s, s:s, s:[o]}}", "apiVersion", "shoal.dev/v1", "ended",
                   (json_int_t)peers_now().wall_ms, "kind", "JobProgress", "metadata", "name",
                   key.name, "namespace", "default", "ownerReferences", owner);
-    (void)json_object_update(json, more);
+    json_object_update(json, more);
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     write.key = model_key_format(&key, text);
     write.body = (struct bytes){(const uint8_t *)body, strlen(body)};

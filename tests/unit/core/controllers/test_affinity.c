@@ -211,8 +211,6 @@ END_TEST
 
 static bool offers_are_lost(const struct world *seen, size_t to, const struct wire_message *message)
 {
-    (void)seen;
-    (void)to;
     return message->type == WIRE_MESSAGE_OFFER;
 }
 

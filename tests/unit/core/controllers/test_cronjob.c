@@ -54,8 +54,8 @@ static void expect_jobs(const char *expected)
 
 static void job_key(uint64_t minute, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "jobs.batch/default/c-%llu",
-                   (unsigned long long)(PEERS_WALL_0 / MINUTE + minute));
+    snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "jobs.batch/default/c-%llu",
+             (unsigned long long)(PEERS_WALL_0 / MINUTE + minute));
 }
 
 static void end_job(uint64_t minute, const char *result)

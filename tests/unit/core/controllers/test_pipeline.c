@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
@@ -36,7 +37,7 @@ static void apply(const char *steps)
 static void end_step(const char *step, const char *result, const char *message)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), JOBS "r-%s", step);
+    TEXT_FORMAT(key, JOBS "r-%s", step);
     peers_end_job(key, result, message);
     peers_pass(SECOND);
 }
@@ -56,7 +57,7 @@ static void expect_jobs(const char *expected)
 static void expect_in(const char *job, const char *text)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), JOBS "%s", job);
+    TEXT_FORMAT(key, JOBS "%s", job);
     const struct store_object *object = store_object(peers[1].store, key);
     ck_assert_ptr_nonnull(object);
     char *body = mem_strndup((const char *)object->body.data, object->body.size_bytes);
@@ -356,7 +357,7 @@ START_TEST(files_are_deleted_with_their_last_run)
     struct model_key parts;
     model_files_image("default", DIGEST, name);
     model_loaded_image_key(name, &parts);
-    (void)model_key_format(&parts, key);
+    model_key_format(&parts, key);
     (void)peers_write(&peers[0],
                       &(struct control_write){
                           .key = key, .body = {(const uint8_t *)body, strlen(body)}, .uid = {9}});
@@ -423,8 +424,7 @@ START_TEST(a_schedule_starts_runs)
                 "parameters: [{name: x, value: '1'}], steps: [" STEP("a", "", "$(params.x)") "]}}");
     for (unsigned minute = 5; minute <= 15; minute += 5) {
         peers_pass(5 * 60 * SECOND + SECOND);
-        (void)snprintf(job, sizeof(job), JOBS "p-%llu-a",
-                       (unsigned long long)(PEERS_WALL_0 / 60000 + minute));
+        TEXT_FORMAT(job, JOBS "p-%llu-a", (unsigned long long)(PEERS_WALL_0 / 60000 + minute));
         if (minute < 15)
             peers_end_job(job, "Complete", "");
         peers_pass(SECOND);

@@ -87,8 +87,6 @@ END_TEST
 /* Drops all offers, and counts those that a node sends to move one of its pods. */
 static bool offers_are_lost(const struct world *seen, size_t to, const struct wire_message *message)
 {
-    (void)seen;
-    (void)to;
     if (message->type != WIRE_MESSAGE_OFFER)
         return false;
     world.judged += !message->as.offer.rebalance;

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "lifecycle/lifecycle.h"
@@ -26,7 +27,6 @@ static char written[512]; /* The value of the last request to a register. */
 
 static bool write_object(void *context, const struct control_write *write)
 {
-    (void)context;
     KUBE_LOCAL(volume_replication, record, write->body);
     if (model_key_kind(write->key) == &model_kind_volumereplication)
         ck_assert(model_replication_decode(record->spec, &published));
@@ -35,9 +35,7 @@ static bool write_object(void *context, const struct control_write *write)
 
 static void write_register(void *context, const struct control_register_write *write)
 {
-    (void)context;
-    (void)snprintf(written, sizeof(written), "%.*s", (int)write->value.size_bytes,
-                   write->value.data);
+    TEXT_FORMAT(written, "%.*s", (int)write->value.size_bytes, write->value.data);
     requests_count++;
 }
 
@@ -90,7 +88,7 @@ static const struct store_object *put(const char *key, json_t *spec)
 static struct tracked_volume *add_volume(const char *name, uint64_t group)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s", name);
+    TEXT_FORMAT(key, "persistentvolumeclaims/default/%s", name);
     struct tracked_volume *volume = tracked_ensure(ctx.control, key, put(key, json_object())->uid);
     struct model_binding *binding = &volume->claim.binding;
     binding->node = volume->sequence = 1;
@@ -134,7 +132,6 @@ END_TEST
 
 static struct control_node find_absent_node(void *context, uint64_t node)
 {
-    (void)node;
     return (struct control_node){.presence = *(const enum control_presence *)context};
 }
 
@@ -375,7 +372,7 @@ static const char *take_event(void)
     message[0] = '\0';
     for (size_t i = 0; i < effects->count; i++)
         if (effects->items[i].kind == EFFECT_OBJECT_EVENT)
-            (void)snprintf(message, sizeof(message), "%s", effects->items[i].text.data);
+            TEXT_COPY(message, effects->items[i].text.data);
     effects_clear(effects);
     return message;
 }
@@ -484,7 +481,6 @@ END_TEST
 
 static struct control_node find_given_node(void *context, uint64_t node)
 {
-    (void)node;
     return *(const struct control_node *)context;
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "volumes/replication.h"
 #include "world.h"
 
@@ -36,7 +37,7 @@ static void teardown(void)
 static struct copy *add_in(size_t tenant, uint64_t group, uint64_t takes_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/n%02zu/v%02zu", tenant, copies_count);
+    TEXT_FORMAT(key, "persistentvolumeclaims/n%02zu/v%02zu", tenant, copies_count);
     struct tracked_volume *volume = tracked_ensure(world.nodes[0].control, key, (uint8_t[16]){1});
     volume->claim_state = CLAIM_BOUND;
     volume->claim.binding.node = 2;

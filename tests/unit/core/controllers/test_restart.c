@@ -133,7 +133,6 @@ static void store_history(void *context, const struct wire_slot *slot,
                           const struct wire_assignment *history)
 {
     struct wire_assignment *disk = context;
-    (void)slot;
     *disk = *history;
 }
 

@@ -133,7 +133,6 @@ END_TEST
 
 static bool is_end(const struct world *unused, size_t to, const struct wire_message *message)
 {
-    (void)unused, (void)to;
     return message->type == WIRE_MESSAGE_ASSIGNMENT &&
            (message->as.assignment.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
             message->as.assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED);
@@ -155,7 +154,6 @@ END_TEST
 static bool is_of_later_slots_elsewhere(const struct world *unused, size_t to,
                                         const struct wire_message *message)
 {
-    (void)unused;
     return to == world.judged && message->type == WIRE_MESSAGE_ASSIGNMENT &&
            message->as.assignment.slot.ordinal >= 1;
 }

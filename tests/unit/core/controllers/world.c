@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "state/workloads.h"
@@ -118,8 +119,6 @@ static uint64_t publish_assignment(void *context, struct wire_assignment *assign
     struct port *port = context;
     struct store_change change;
     uint8_t uid[16];
-    (void)tell_first;
-    (void)tell_first_count;
     memcpy(uid, assignment->slot.workload_uid, sizeof(uid));
     (void)store_write_assignment(port->node->store, instant_of(port->world), assignment, &change);
     spread(port, &change);
@@ -164,7 +163,6 @@ static void send_offers(void *context, uint64_t node, const char *key,
                         const struct wire_offer *offers, size_t offers_count, bool again)
 {
     struct port *port = context;
-    (void)again;
     struct world *world = port->world;
     MEM_GROW(world->packets, world->packets_count, world->packets_capacity);
     struct world_packet *packet = &world->packets[world->packets_count++];
@@ -183,7 +181,6 @@ static void ask_lease(void *context, const struct control_lease_request *request
 static void withdraw(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms)
 {
     const struct port *port = context;
-    (void)until_boot_ms;
     if (!port->world->nobody_confirms)
         control_withdrawn(port->node->control, pod_uid, instant_of(port->world).boot_ms);
 }
@@ -207,7 +204,6 @@ static struct control_output output_of(struct port *port)
 static bool has_clients(void *context, const struct wire_assignment *assignment)
 {
     const struct world *world = context;
-    (void)assignment;
     return world->has_clients;
 }
 
@@ -574,7 +570,7 @@ void world_apply_other(struct world *world, size_t at, uint32_t number,
 {
     char key[64];
     uint8_t uid[16];
-    snprintf(key, sizeof(key), "%s-%u", workload_key, number);
+    TEXT_FORMAT(key, "%s-%u", workload_key, number);
     apply(world, at, key, number, spec, uid);
 }
 
@@ -585,7 +581,7 @@ void world_crowd(struct world *world, size_t at, uint32_t count, uint32_t replic
     for (uint32_t i = 1; i <= count; i++) {
         char key[64];
         uint8_t uid[16];
-        snprintf(key, sizeof(key), "deployments.apps/default/crowd-%u", i);
+        TEXT_FORMAT(key, "deployments.apps/default/crowd-%u", i);
         apply(world, at, key, i, &spec, uid);
     }
 }
@@ -630,8 +626,8 @@ void world_label(struct world *world, size_t per_zone)
     static char names[WORLD_NODES_MAX][2][4];
     static struct wire_label labels[WORLD_NODES_MAX][2];
     for (size_t i = 0; i < world->nodes_count; i++) {
-        snprintf(names[i][0], sizeof(names[i][0]), "n%zu", i);
-        snprintf(names[i][1], sizeof(names[i][1]), "z%zu", per_zone > 0 ? i / per_zone : 0);
+        TEXT_FORMAT(names[i][0], "n%zu", i);
+        TEXT_FORMAT(names[i][1], "z%zu", per_zone > 0 ? i / per_zone : 0);
         labels[i][0] = (struct wire_label){.name = bytes_of("kubernetes.io/hostname"),
                                            .value = bytes_of(names[i][0])};
         labels[i][1] = (struct wire_label){.name = bytes_of("topology.kubernetes.io/zone"),

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -37,8 +38,8 @@ static const char *key_of(const char *name)
 {
     static char key[MODEL_KEY_TEXT_BYTES_MAX];
     const int kind_chars = (int)strcspn(name, " ");
-    (void)snprintf(key, sizeof(key), "custom:%.*s." MODEL_GATEWAY_GROUP "/%s", kind_chars, name,
-                   name + kind_chars + 1);
+    TEXT_FORMAT(key, "custom:%.*s." MODEL_GATEWAY_GROUP "/%s", kind_chars, name,
+                name + kind_chars + 1);
     return key;
 }
 
@@ -64,8 +65,8 @@ static char *body_of(json_t *spec)
 
 static void store(const char *key, const char *body)
 {
-    (void)cluster_write(&c, via, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body,
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, via, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body, CORE_ACK_LOCAL,
+                  0);
     cluster_run(&c, 100);
 }
 
@@ -108,11 +109,11 @@ static void apply(const char *manifest)
 static const char *ingress_for(const char *namespace_name, const char *host)
 {
     static char manifest[400];
-    (void)snprintf(manifest, sizeof(manifest),
-                   "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: i, "
-                   "namespace: %s}, spec: {rules: [{host: '%s', http: {paths: [{path: /, pathType: "
-                   "Prefix, backend: {service: {name: web, port: {number: 80}}}}]}}]}}",
-                   namespace_name, host);
+    TEXT_FORMAT(manifest,
+                "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: i, "
+                "namespace: %s}, spec: {rules: [{host: '%s', http: {paths: [{path: /, pathType: "
+                "Prefix, backend: {service: {name: web, port: {number: 80}}}}]}}]}}",
+                namespace_name, host);
     return manifest;
 }
 
@@ -317,8 +318,8 @@ static const struct {
 START_TEST(rules_compile_into_routes)
 {
     char name[32], spec[600];
-    (void)snprintf(name, sizeof(name), "%sRoute red/r", rules[_i].kind);
-    (void)snprintf(spec, sizeof(spec), "{" PARENT ", rules: [%s]}", rules[_i].rules);
+    TEXT_FORMAT(name, "%sRoute red/r", rules[_i].kind);
+    TEXT_FORMAT(spec, "{" PARENT ", rules: [%s]}", rules[_i].rules);
     put(name, spec);
     ck_assert_str_eq(routes(name), rules[_i].routes);
     ck_assert_str_eq(problems(name), rules[_i].problems);
@@ -360,10 +361,9 @@ static const struct {
 START_TEST(routes_attach_to_listeners)
 {
     char spec[400];
-    (void)snprintf(spec, sizeof(spec), "{%s, rules: [{}]}", attachments[_i].route);
+    TEXT_FORMAT(spec, "{%s, rules: [{}]}", attachments[_i].route);
     put("HTTPRoute red/r", spec);
-    (void)snprintf(spec, sizeof(spec), "{gatewayClassName: shoal, listeners: [%s]}",
-                   attachments[_i].listeners);
+    TEXT_FORMAT(spec, "{gatewayClassName: shoal, listeners: [%s]}", attachments[_i].listeners);
     put("Gateway infra/g", spec);
     ck_assert_str_eq(routes("HTTPRoute red/r"), attachments[_i].routes);
     ck_assert_str_eq(problems("HTTPRoute red/r"), attachments[_i].problems);
@@ -682,7 +682,7 @@ START_TEST(hostnames_are_limited_even_if_they_are_not_served)
     for (size_t i = 0; i < 128; i++) {
         buf_clear(&name);
         buf_printf(&name, "Gateway red/g%zu", i);
-        (void)cluster_write(&c, 0, CORE_APPLY, key_of(buf_text(&name)), body, CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 0, CORE_APPLY, key_of(buf_text(&name)), body, CORE_ACK_LOCAL, 0);
     }
     ck_assert_ptr_nonnull(strstr(rejection("HTTPRoute red/r", ROUTE_FOR("a.io")), "16384"));
     ck_assert_str_eq(rejection("Gateway red/g0", buf_text(&spec)), "");
@@ -710,8 +710,8 @@ static size_t written_count;
 static void set_custom(struct random_write *write, const char *name, const char *spec)
 {
     MEM_AUTO char *body = as_admitted(name, spec);
-    (void)snprintf(write->key, sizeof(write->key), "%s", key_of(name));
-    (void)snprintf(write->body, sizeof(write->body), "%s", body);
+    TEXT_COPY(write->key, key_of(name));
+    TEXT_COPY(write->body, body);
 }
 
 static void set_built_in(struct random_write *write, const char *manifest)
@@ -719,8 +719,8 @@ static void set_built_in(struct random_write *write, const char *manifest)
     struct model_objects objects;
     struct model_issues issues;
     ck_assert_int_eq(model_load(manifest, strlen(manifest), NULL, NULL, &objects, &issues), 0);
-    (void)model_key_format(&objects.items[0].key, write->key);
-    (void)snprintf(write->body, sizeof(write->body), "%s", objects.items[0].canonical);
+    model_key_format(&objects.items[0].key, write->key);
+    TEXT_COPY(write->body, objects.items[0].canonical);
     model_objects_fini(&objects);
     model_issues_fini(&issues);
 }
@@ -819,7 +819,7 @@ static struct random_write *find_written(const char *key)
     for (size_t i = 0; i < written_count; i++)
         if (strcmp(written[i].key, key) == 0)
             return &written[i];
-    (void)snprintf(written[written_count].key, sizeof(written[0].key), "%s", key);
+    snprintf(written[written_count].key, sizeof(written[0].key), "%s", key);
     return &written[written_count++];
 }
 
@@ -870,7 +870,7 @@ static void store_and_check(const struct random_write *writes, size_t count, str
         const int after = find_server(random_hosts[i], true);
         if (before[i] < 0 || may_move[i] || after < 0 || after == before[i])
             continue;
-        (void)fputs(buf_text(history), stderr);
+        fputs(buf_text(history), stderr);
         ck_abort_msg("%s took '%s' from %s", tenants[after], random_hosts[i], tenants[before[i]]);
     }
 }
@@ -1045,9 +1045,9 @@ START_TEST(one_node_writes_and_another_takes_over)
     const size_t writer = (size_t)(first.version.node - c.peers[0].node);
     cluster_kill(&c, writer);
     via = (writer + 1) % 3;
-    (void)cluster_write(&c, via, CORE_APPLY, key_of("HTTPRoute red/r"),
-                        "{\"spec\":{\"parentRefs\":[{\"name\":\"g\",\"namespace\":\"infra\"}]}}",
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, via, CORE_APPLY, key_of("HTTPRoute red/r"),
+                  "{\"spec\":{\"parentRefs\":[{\"name\":\"g\",\"namespace\":\"infra\"}]}}",
+                  CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     ck_assert_str_eq(problems("Gateway infra/g"), "[1]");
     json_auto_t *status =

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "effect/effects.h"
 
 #include <stdio.h>
@@ -184,7 +185,7 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
         host->leave_done = true;
         break;
     case MEMBER_FATAL:
-        (void)snprintf(host->fatal, sizeof(host->fatal), "%s", (const char *)item->text.data);
+        TEXT_COPY(host->fatal, (const char *)item->text.data);
         break;
     case MEMBER_TRACE:
         host->name_conflicts_count +=
@@ -521,7 +522,7 @@ struct wire_member cluster_record(struct cluster *cluster, size_t index)
 {
     static char names[HOSTS_MAX][16];
     const struct host *host = &cluster->hosts[index];
-    (void)snprintf(names[index], sizeof(names[index]), "host-%zu", index);
+    TEXT_FORMAT(names[index], "host-%zu", index);
     struct wire_member record = host->config;
     record.node = host->id;
     record.generation = host->generation;

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
+
 #define TRIALS 100
 
 static int compare_ms(const void *a, const void *b)
@@ -65,11 +67,10 @@ static void measure(size_t members, uint32_t loss_ppm, size_t trials, struct spr
         from_death[i] = trial.from_death_ms;
         from_probe[i] = trial.from_probe_ms;
     }
-    (void)snprintf(what, sizeof(what), "N=%zu loss %u%%: death -> evictable everywhere", members,
-                   loss_ppm / 10000);
+    TEXT_FORMAT(what, "N=%zu loss %u%%: death -> evictable everywhere", members, loss_ppm / 10000);
     (void)print_spread(what, from_death, trials);
-    (void)snprintf(what, sizeof(what), "N=%zu loss %u%%: first probe -> evictable everywhere",
-                   members, loss_ppm / 10000);
+    TEXT_FORMAT(what, "N=%zu loss %u%%: first probe -> evictable everywhere", members,
+                loss_ppm / 10000);
     *ret_probe = print_spread(what, from_probe, trials);
 }
 
@@ -145,9 +146,9 @@ START_TEST(test_death_with_refused_connections)
         char what[80];
         for (size_t i = 0; i < trials; i++)
             all[i] = rejected_death_ms(sizes[s], 77 * sizes[s] + i, &first[i]);
-        (void)snprintf(what, sizeof(what), "N=%zu refused: death -> first holds it dead", sizes[s]);
+        TEXT_FORMAT(what, "N=%zu refused: death -> first holds it dead", sizes[s]);
         (void)print_spread(what, first, trials);
-        (void)snprintf(what, sizeof(what), "N=%zu refused: death -> all hold it dead", sizes[s]);
+        TEXT_FORMAT(what, "N=%zu refused: death -> all hold it dead", sizes[s]);
         struct spread spread = print_spread(what, all, trials);
         ck_assert_uint_le(spread.median, 1000);
         ck_assert_uint_le(spread.max, 2500);

@@ -481,7 +481,6 @@ static struct wire_arena captured_arena;
 /* Captures every message of every datagram, including piggybacked updates. */
 static bool capture(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
-    (void)cluster;
     while (payload.size_bytes > 0 && captured_count < CAPTURED_MAX) {
         size_t consumed = 0;
         struct buf *copy = &captured_bytes[captured_count];

@@ -2,6 +2,7 @@
 #include "table.h"
 
 #include "base/hash.h"
+#include "base/text.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -66,7 +67,7 @@ static const struct record *record_numbered(uint64_t i, struct prng *prng)
 {
     char name[16];
     struct wire_member value = {.node = i + 1, .generation = 1 + prng_below(prng, 5)};
-    (void)snprintf(name, sizeof(name), "n%llu", (unsigned long long)prng_below(prng, 20));
+    TEXT_FORMAT(name, "n%llu", (unsigned long long)prng_below(prng, 20));
     value.name = (struct bytes){(const uint8_t *)name, strlen(name)};
     value.address.ip[15] = (uint8_t)(1 + prng_below(prng, 40)); /* Addresses and names repeat. */
     value.address.port = 7600;

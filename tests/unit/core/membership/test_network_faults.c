@@ -120,7 +120,6 @@ static bool lose_pings_to_1(struct cluster *cluster, size_t from, size_t to, str
     struct wire_arena arena;
     struct wire_message message;
     size_t consumed = 0;
-    (void)cluster;
     wire_arena_init(&arena, 1 << 20);
     ck_assert_int_eq(wire_message_decode(payload, &arena, &message, &consumed), WIRE_OK);
     pings_lost += from == 0 && to == 1 && message.type == WIRE_MESSAGE_PING;
@@ -438,7 +437,6 @@ static bool lose_update(struct cluster *cluster, size_t from, size_t to, struct 
 {
     struct wire_arena arena;
     bool found = false;
-    (void)from;
     if (to != lost_target)
         return true;
     wire_arena_init(&arena, 1 << 20);

@@ -262,7 +262,6 @@ END_TEST
 
 static bool is_even(void *context, const struct member_view *view)
 {
-    (void)context;
     return view->record->address.ip[15] % 2 == 0;
 }
 

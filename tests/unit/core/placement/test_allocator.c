@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "placement/allocator.h"
 
@@ -112,8 +113,7 @@ START_TEST(unsupported_user_namespaces_are_rejected_with_a_reason)
 {
     const struct model_workload own = {.user_namespace = true};
     ck_assert(admit(1, &own, false));
-    (void)snprintf(allocator.userns_problem, sizeof(allocator.userns_problem),
-                   "Linux 5.10 is older");
+    TEXT_FORMAT(allocator.userns_problem, "Linux 5.10 is older");
     ck_assert(!admit(2, &own, false));
     ck_assert_str_eq(reason, "cannot use hostUsers: false: Linux 5.10 is older");
     ck_assert(admit(3, &(struct model_workload){.user_namespace = false}, false));

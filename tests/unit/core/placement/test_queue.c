@@ -92,7 +92,6 @@ static struct place_room room(uint16_t number, uint64_t node)
 
 static void append_number(void *text, const uint8_t *uid, bool is_urgent)
 {
-    (void)is_urgent;
     ((char *)text)[strlen(text)] = (char)('0' + uid[0]);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "placement/source_queue.h"
 
 #define NODES_MAX 12
@@ -12,7 +13,7 @@ static struct model_source_copy copy_of(uint64_t node, enum model_copy_state sta
                                         uint64_t position, const char *listing)
 {
     struct model_source_copy copy = {.node = node, .state = state, .position = position};
-    snprintf(copy.listing, sizeof(copy.listing), "%s", listing);
+    TEXT_COPY(copy.listing, listing);
     return copy;
 }
 
@@ -129,7 +130,7 @@ START_TEST(the_least_recently_used_copies_expire)
     struct model_source_copy copies[COUNT];
     for (size_t i = 0; i < COUNT; i++) {
         copies[i] = (struct model_source_copy){.state = MODEL_COPY_COMPLETE, .used_wall_ms = i};
-        snprintf(copies[i].name, sizeof(copies[i].name), "%s.%zu", i == 0 ? "shop" : "shop2", i);
+        TEXT_FORMAT(copies[i].name, "%s.%zu", i == 0 ? "shop" : "shop2", i);
     }
     for (size_t i = 0; i < COUNT; i++)
         ck_assert(place_source_is_expired(copies, COUNT, i, PLACE_COPY_UNUSED_MS) == (i == 1));

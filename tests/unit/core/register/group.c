@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 static struct bytes own(struct bytes bytes)
 {
@@ -64,12 +65,12 @@ static void take_reply(void *context, const struct register_result *result)
         return;
     group->answered = true;
     group->result = *result;
-    (void)snprintf(group->text, sizeof(group->text), "%s", result->text);
+    TEXT_COPY(group->text, result->text);
     group->keys[0] = '\0';
     for (size_t i = 0; i < result->records_count; i++)
-        (void)snprintf(group->keys + strlen(group->keys), sizeof(group->keys) - strlen(group->keys),
-                       "%.*s ", (int)result->records[i].key.size_bytes,
-                       (const char *)result->records[i].key.data);
+        snprintf(group->keys + strlen(group->keys), sizeof(group->keys) - strlen(group->keys),
+                 "%.*s ", (int)result->records[i].key.size_bytes,
+                 (const char *)result->records[i].key.data);
     if (result->has_value) {
         wire_register_value_encode(&result->value, &encoded);
         ck_assert_uint_le(encoded.size_bytes, sizeof(group->value));
@@ -389,7 +390,7 @@ const char *group_body(const struct group *group)
     static char body[600];
     if (!group->result.has_value)
         return "";
-    (void)snprintf(body, sizeof(body), "%.*s", (int)group->result.value.body.size_bytes,
-                   (const char *)group->result.value.body.data);
+    TEXT_FORMAT(body, "%.*s", (int)group->result.value.body.size_bytes,
+                (const char *)group->result.value.body.data);
     return body;
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "group.h"
 
 /* Longer than two passes of a collector that wakes only for the roster. */
@@ -21,8 +22,6 @@ static void expect_absent(struct group *group, uint32_t node, const char *key)
 
 static bool always(void *context, const struct register_idle *idle)
 {
-    (void)context;
-    (void)idle;
     return true;
 }
 
@@ -160,7 +159,7 @@ START_TEST(a_lease_is_only_obsolete_once_it_has_expired)
     group->is_obsolete = always;
     ck_outcome(group_acquire(group, 0, "leases/a/held", "me", 600000), REGISTER_DONE);
     for (unsigned i = 0; i < 200; i++) {
-        (void)snprintf(key, sizeof(key), "leases/a/%u", i);
+        TEXT_FORMAT(key, "leases/a/%u", i);
         ck_outcome(group_acquire(group, 0, key, "me", 1000), REGISTER_DONE);
     }
     group_run(group, 2 * PASSES_MS);

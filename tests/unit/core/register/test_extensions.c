@@ -78,7 +78,6 @@ END_TEST
 
 static bool always(void *context, const struct register_idle *idle)
 {
-    (void)context, (void)idle;
     return true;
 }
 

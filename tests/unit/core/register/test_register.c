@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "group.h"
 
 START_TEST(every_node_reads_what_one_wrote)
@@ -361,7 +362,7 @@ START_TEST(a_list_has_all_keys_in_order)
                REGISTER_DONE);
     ck_assert_str_eq(group->keys, "l/one l/two ");
     for (int i = 0; i < 150; i++) { /* More than two pages. */
-        (void)snprintf(key, sizeof(key), "m/%03d", i);
+        TEXT_FORMAT(key, "m/%03d", i);
         ck_outcome(group_write(group, 1, key, "x", -1), REGISTER_DONE);
     }
     ck_outcome(group_ask(group, 3, (struct register_request){.verb = REGISTER_LIST}),
@@ -668,7 +669,7 @@ START_TEST(a_namespace_cannot_use_up_the_registers)
     group->registers_max = 50;
     group_restart(group, 0);
     do
-        (void)snprintf(key, sizeof(key), "leases/a/%u", count++);
+        snprintf(key, sizeof(key), "leases/a/%u", count++);
     while (group_acquire(group, 0, key, "me", 5000) == REGISTER_DONE);
     ck_assert_uint_gt(count, 35);
     ck_outcome(group_acquire(group, 0, "pods/a/db-0", "me", 5000), REGISTER_DONE);
@@ -676,7 +677,7 @@ START_TEST(a_namespace_cannot_use_up_the_registers)
     ck_outcome(group_acquire(group, 0, "leases/ab/0", "me", 5000), REGISTER_DONE);
     /* Leases in many namespaces cannot exhaust the registers either. */
     for (unsigned i = 0; i < 50; i++) {
-        (void)snprintf(key, sizeof(key), "leases/n%u/a", i);
+        TEXT_FORMAT(key, "leases/n%u/a", i);
         (void)group_acquire(group, 0, key, "me", 5000);
     }
     ck_outcome(group->result.outcome, REGISTER_LIMIT);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "service/ingress.h"
 #include "service/refresh.h"
@@ -38,8 +39,7 @@ struct ingress {
 static const char *key_of(const struct ingress *ingress)
 {
     static char key[100];
-    (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s/%s", ingress->namespace_name,
-                   ingress->name);
+    TEXT_FORMAT(key, "ingresses.networking.k8s.io/%s/%s", ingress->namespace_name, ingress->name);
     return key;
 }
 
@@ -109,7 +109,6 @@ static bool is_allowed(const struct ingress *ingress)
 
 static void note_reason(void *context, const char *reason, const char *message)
 {
-    (void)message;
     *(const char **)context = reason;
 }
 
@@ -122,7 +121,6 @@ static const char *problem_of(const struct ingress *ingress)
 
 static void count_key(void *context, const char *key)
 {
-    (void)key;
     ++*(int *)context;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "service/refresh.h"
 
@@ -26,7 +27,6 @@ static void quote(char *text)
 
 static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
 {
-    (void)context;
     const char *body = bodies[assignment->slot.workload_uid[0] - 1];
     return (struct bytes){(const uint8_t *)body, strlen(body)};
 }
@@ -49,7 +49,7 @@ static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t
     char name[16];
     struct wire_assignment assignment =
         make_assignment(node, 1, ++world->seq, (uint8_t)(10 * workload + pod), workload, pod);
-    (void)snprintf(name, sizeof(name), "db-%u", pod);
+    TEXT_FORMAT(name, "db-%u", pod);
     assignment.workload_key = text_bytes(workloads[workload - 1].key);
     assignment.pod_name = text_bytes(name);
     assignment.ip = (struct bytes){ip, sizeof(ip)};
@@ -62,7 +62,7 @@ static void put_policy_in(struct world *world, const char *space, const char *na
 {
     char key[100];
     struct buf body = BUF_INIT;
-    (void)snprintf(key, sizeof(key), "networkpolicies.networking.k8s.io/%s/%s", space, name);
+    TEXT_FORMAT(key, "networkpolicies.networking.k8s.io/%s/%s", space, name);
     buf_printf(&body, "{'metadata':{'name':'%s','namespace':'%s'},'spec':{%s}}", name, space, spec);
     quote((char *)body.data);
     world->seq++;
@@ -86,12 +86,12 @@ static struct world begin(void)
     for (int i = 0; i < 3; i++) {
         const char *slash = strchr(workloads[i].key, '/') + 1;
         bool is_set = workloads[i].key[0] == 's';
-        (void)snprintf(bodies[i], sizeof(bodies[i]),
-                       "{'apiVersion':'apps/v1','kind':'%s','metadata':{'name':'%s','namespace':"
-                       "'%.*s'},'spec':{'template':{'metadata':{'labels':{%s}},'spec':{"
-                       "'containers':[{'name':'a','ports':[%s]}]}}}}",
-                       is_set ? "StatefulSet" : "Deployment", strchr(slash, '/') + 1,
-                       (int)strcspn(slash, "/"), slash, workloads[i].labels, workloads[i].ports);
+        TEXT_FORMAT(bodies[i],
+                    "{'apiVersion':'apps/v1','kind':'%s','metadata':{'name':'%s','namespace':"
+                    "'%.*s'},'spec':{'template':{'metadata':{'labels':{%s}},'spec':{"
+                    "'containers':[{'name':'a','ports':[%s]}]}}}}",
+                    is_set ? "StatefulSet" : "Deployment", strchr(slash, '/') + 1,
+                    (int)strcspn(slash, "/"), slash, workloads[i].labels, workloads[i].ports);
         quote(bodies[i]);
     }
     put_pod(&world, 1, 1, HERE);
@@ -305,7 +305,7 @@ START_TEST(a_namespace_over_budget_is_isolated_alone)
             buf_append_text(&spec, floods[_i].close);
         }
         buf_append_text(&spec, "]");
-        (void)snprintf(name, sizeof(name), "p%u", i);
+        TEXT_FORMAT(name, "p%u", i);
         put_policy(&world, name, buf_text(&spec));
         buf_fini(&spec);
         if (i == 0 && floods[_i].policies_count > 2)
@@ -336,7 +336,6 @@ END_TEST
 /* Nodes are in 192.0.2.0/24. */
 static enum request_place locate(void *context, const struct address *address)
 {
-    (void)context;
     if (address->ip[12] == 10)
         return REQUEST_POD_NETWORK;
     if (address->ip[12] != 192)
@@ -349,7 +348,7 @@ static enum request_place locate(void *context, const struct address *address)
 static void put_json(struct world *world, const char *key, const char *json)
 {
     char body[500];
-    (void)snprintf(body, sizeof(body), "%s", json);
+    TEXT_COPY(body, json);
     quote(body);
     world->seq++;
     struct wire_object object = make_object(key, world->seq, 1, 0, (uint8_t)world->seq, body);
@@ -416,10 +415,10 @@ START_TEST(the_agent_connects_only_where_a_pod_could)
              "{'metadata':{'annotations':{'shoal.dev/floating-address':'203.0.113.9'},'name':'s',"
              "'namespace':'default'},'spec':{'type':'LoadBalancer','clusterIP':"
              "'10.96.0.9','ports':[{'port':80,'targetPort':80,'nodePort':30080}]}}");
-    (void)snprintf(text, sizeof(text),
-                   "{'kind':'Endpoints','metadata':{'name':'s','namespace':'default'},'subsets':[{"
-                   "'addresses':[{'ip':'%s'}],'ports':[{'port':9090}]}]}",
-                   requests[_i].endpoint);
+    TEXT_FORMAT(text,
+                "{'kind':'Endpoints','metadata':{'name':'s','namespace':'default'},'subsets':[{"
+                "'addresses':[{'ip':'%s'}],'ports':[{'port':9090}]}]}",
+                requests[_i].endpoint);
     put_json(&world, "endpoints/default/s", text);
     if (requests[_i].policy != NULL)
         put_policy_in(&world, requests[_i].space, "p", requests[_i].policy);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lib.h"
 #include "service/floating.h"
 #include "service/port_requests.h"
@@ -34,7 +35,6 @@ static const char *const bodies[] = {
 
 static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
 {
-    (void)context;
     const char *body = bodies[assignment->template_hash - 1];
     return (struct bytes){(const uint8_t *)body, strlen(body)};
 }
@@ -80,11 +80,11 @@ static void put_service(struct world *world, const char *name, uint8_t uid, uint
                         const char *spec)
 {
     char key[100], body[1000];
-    (void)snprintf(key, sizeof(key), "services/default/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{'apiVersion':'v1','kind':'Service','metadata':{'name':'%s','namespace':"
-                   "'default'},'spec':{%s}}",
-                   name, spec);
+    TEXT_FORMAT(key, "services/default/%s", name);
+    TEXT_FORMAT(body,
+                "{'apiVersion':'v1','kind':'Service','metadata':{'name':'%s','namespace':"
+                "'default'},'spec':{%s}}",
+                name, spec);
     put_quoted(world, key, uid, ms, body);
 }
 
@@ -285,11 +285,10 @@ END_TEST
 static void put_ingress(struct world *world, uint64_t ms, const char *class_name)
 {
     char body[300];
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
-        "\"name\":\"a\",\"namespace\":\"default\"},\"spec\":{\"ingressClassName\":\"%s\"}}",
-        class_name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
+                "\"name\":\"a\",\"namespace\":\"default\"},\"spec\":{\"ingressClassName\":\"%s\"}}",
+                class_name);
     struct wire_object object = make_object(INGRESS_KEY, ms, 1, 0, 9, body);
     object.created_wall_ms = WALL_0 + ms;
     (void)put_object(world->store, &object);
@@ -305,7 +304,7 @@ static const char *taken(struct world *world, const char *name)
         service_ports_taken(services, services_find(services, "default", name), &taken);
     else
         services_ingress_ports_taken(services, &taken);
-    (void)snprintf(text, sizeof(text), "%s", buf_text(&taken));
+    TEXT_COPY(text, buf_text(&taken));
     buf_fini(&taken);
     return text;
 }
@@ -348,7 +347,7 @@ START_TEST(an_edit_does_not_inherit_the_age_of_its_service)
                                                   bytes_of_string(OLD_SERVICE("", 80)),
                                                   (struct port_request){WALL_0 + 40, true});
     (void)json_dumpb(record, text, sizeof(text) - 1, JSON_COMPACT);
-    (void)snprintf(body, sizeof(body), OLD_SERVICE("'shoal':%s,", 80), text);
+    TEXT_FORMAT(body, OLD_SERVICE("'shoal':%s,", 80), text);
     put_quoted(&world, "services/default/old", 2, 10, body);
     ck_assert_str_ne(taken(&world, "old"), "");
     json_auto_t *again =
@@ -376,8 +375,7 @@ START_TEST(the_agents_keep_their_ports)
 {
     char spec[100];
     struct world world = begin();
-    (void)snprintf(spec, sizeof(spec), "'type':'LoadBalancer','ports':[{%s}]",
-                   agent_ports[_i].port);
+    TEXT_FORMAT(spec, "'type':'LoadBalancer','ports':[{%s}]", agent_ports[_i].port);
     put_service(&world, "web", 1, 30, spec);
     ck_assert_str_eq(taken(&world, "web"), agent_ports[_i].taken);
     ck_assert_int_eq(services_find(world.services, "default", "web")->port_taken,
@@ -408,12 +406,12 @@ START_TEST(addresses_stay_in_the_range_of_the_cluster)
     /* These addresses are from a backup of another cluster. The range has 239 to allocate. */
     for (unsigned i = 0; i < 240; i++) {
         char spec[100];
-        (void)snprintf(name, sizeof(name), "s%u", i);
-        (void)snprintf(spec, sizeof(spec), "'clusterIP':'10.96.1.%u','ports':[{'port':80}]", i);
+        TEXT_FORMAT(name, "s%u", i);
+        TEXT_FORMAT(spec, "'clusterIP':'10.96.1.%u','ports':[{'port':80}]", i);
         put_service(&world, name, 1, 1 + i, spec);
     }
     for (unsigned i = 0; i < 240; i++) {
-        (void)snprintf(name, sizeof(name), "s%u", i);
+        TEXT_FORMAT(name, "s%u", i);
         const uint32_t ip = services_find(look(&world), "default", name)->cluster_ip;
         ck_assert(i == 239 ? ip == 0 : ip > model_dns_service_ip(range) && ip < range.last);
     }
@@ -430,10 +428,10 @@ START_TEST(address_allocation_is_deterministic_per_name)
         services_choose_port(world.services, MODEL_PROTOCOL_TCP, "default", "a", 0, NULL, 0);
     ck_assert_uint_eq(services_choose_address(world.services, "default", "a"), ip);
     ck_assert_uint_ne(services_choose_address(world.services, "other", "a"), ip);
-    (void)snprintf(spec, sizeof(spec),
-                   "'type':'NodePort','clusterIP':'10.%u.%u.%u','selector':{'app':'web'},'ports':[{"
-                   "'port':80,'nodePort':%u}]",
-                   ip >> 16 & 255, ip >> 8 & 255, ip & 255, port);
+    TEXT_FORMAT(spec,
+                "'type':'NodePort','clusterIP':'10.%u.%u.%u','selector':{'app':'web'},'ports':[{"
+                "'port':80,'nodePort':%u}]",
+                ip >> 16 & 255, ip >> 8 & 255, ip & 255, port);
     put_service(&world, "a", 1, 1, spec);
     ck_assert_uint_ne(services_choose_address(look(&world), "default", "a"), ip);
     ck_assert_uint_ne(
@@ -450,7 +448,7 @@ static const char *why(struct world *world, const char *name)
     struct buf why = BUF_INIT;
     const struct services *services = look(world);
     bool wrong = service_why(services, services_find(services, "default", name), &why);
-    (void)snprintf(text, sizeof(text), "%s", buf_text(&why));
+    TEXT_COPY(text, buf_text(&why));
     ck_assert_int_eq(wrong, text[0] != '\0');
     buf_fini(&why);
     return text;
@@ -473,9 +471,9 @@ START_TEST(missing_endpoints_are_explained)
     put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char name[8], spec[200];
-        (void)snprintf(name, sizeof(name), "x%zu", i);
-        (void)snprintf(spec, sizeof(spec), "'selector':{%s},'ports':[{'port':80,'targetPort':%s}]",
-                       cases[i].selector, cases[i].port);
+        TEXT_FORMAT(name, "x%zu", i);
+        TEXT_FORMAT(spec, "'selector':{%s},'ports':[{'port':80,'targetPort':%s}]",
+                    cases[i].selector, cases[i].port);
         put_service(&world, name, (uint8_t)(i + 1), 1 + i, spec);
         ck_assert_str_eq(why(&world, name), cases[i].why);
     }
@@ -490,7 +488,7 @@ static void put_written(struct world *world, const char *key, uint8_t uid, uint6
                         const char *body)
 {
     char text[1000];
-    (void)snprintf(text, sizeof(text), "%s", body != NULL ? body : "");
+    TEXT_COPY(text, body != NULL ? body : "");
     for (char *c = text; *c != '\0'; c++)
         *c = *c == '\'' ? '"' : *c;
     struct wire_object object =
@@ -574,7 +572,7 @@ static void put_wide_service(struct world *world, const char *space, unsigned nu
                number, space, number);
     for (unsigned i = 1; i <= 100; i++)
         buf_printf(&body, "{'name':'p%u','port':%u,'targetPort':1}%s", i, i, i < 100 ? "," : "]}}");
-    (void)snprintf(key, sizeof(key), "services/%s/s%u", space, number);
+    TEXT_FORMAT(key, "services/%s/s%u", space, number);
     put_text(world, key, &body);
     buf_printf(&body,
                "{'kind':'Endpoints','metadata':{'name':'s%u','namespace':'%s'},'subsets':[{"
@@ -582,7 +580,7 @@ static void put_wide_service(struct world *world, const char *space, unsigned nu
                number, space);
     for (unsigned i = 1; i <= 100; i++)
         buf_printf(&body, "{'ip':'192.0.2.%u'}%s", i, i < 100 ? "," : "]}]}");
-    (void)snprintf(key, sizeof(key), "endpoints/%s/s%u", space, number);
+    TEXT_FORMAT(key, "endpoints/%s/s%u", space, number);
     put_text(world, key, &body);
     buf_fini(&body);
 }
@@ -615,8 +613,8 @@ END_TEST
 static void put_pool(struct world *world, uint8_t uid, const char *spec)
 {
     char key[100], body[1000];
-    (void)snprintf(key, sizeof(key), "addresspools.shoal.dev//p%u", uid);
-    (void)snprintf(body, sizeof(body), "{'spec':{%s}}", spec);
+    TEXT_FORMAT(key, "addresspools.shoal.dev//p%u", uid);
+    TEXT_FORMAT(body, "{'spec':{%s}}", spec);
     put_quoted(world, key, uid, 1, body);
 }
 
@@ -624,11 +622,11 @@ static void put_balancer(struct world *world, const char *name, uint8_t uid, uin
                          const char *address)
 {
     char key[100], body[1000];
-    (void)snprintf(key, sizeof(key), "services/default/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'annotations':{'shoal.dev/floating-address':'%s'},'name':'%s',"
-                   "'namespace':'default'},'spec':{'ports':[{'port':5432}],'type':'LoadBalancer'}}",
-                   address, name);
+    TEXT_FORMAT(key, "services/default/%s", name);
+    TEXT_FORMAT(body,
+                "{'metadata':{'annotations':{'shoal.dev/floating-address':'%s'},'name':'%s',"
+                "'namespace':'default'},'spec':{'ports':[{'port':5432}],'type':'LoadBalancer'}}",
+                address, name);
     put_quoted(world, key, uid, ms, body);
 }
 
@@ -683,12 +681,12 @@ static void put_sharing(struct world *world, const char *namespace_name, const c
                         uint8_t age, const char *sharing_key, const char *spec)
 {
     char key[100], body[1000];
-    (void)snprintf(key, sizeof(key), "services/%s/%s", namespace_name, name);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'annotations':{'metallb.io/allow-shared-ip':'%s',"
-                   "'shoal.dev/floating-address':'192.0.2.8'},'name':'%s','namespace':'%s'},"
-                   "'spec':{%s,'type':'LoadBalancer'}}",
-                   sharing_key, name, namespace_name, spec);
+    TEXT_FORMAT(key, "services/%s/%s", namespace_name, name);
+    TEXT_FORMAT(body,
+                "{'metadata':{'annotations':{'metallb.io/allow-shared-ip':'%s',"
+                "'shoal.dev/floating-address':'192.0.2.8'},'name':'%s','namespace':'%s'},"
+                "'spec':{%s,'type':'LoadBalancer'}}",
+                sharing_key, name, namespace_name, spec);
     put_quoted(world, key, age, age, body);
 }
 
@@ -738,8 +736,8 @@ START_TEST(the_services_of_an_address_are_limited)
     char name[16], spec[64];
     put_pool(&world, 1, "'addresses':['192.0.2.8']");
     for (int i = 0; i <= FLOATING_SERVICES_MAX; i++) {
-        (void)snprintf(name, sizeof(name), "s%d", i);
-        (void)snprintf(spec, sizeof(spec), "'ports':[{'port':%d}]", 1000 + i);
+        TEXT_FORMAT(name, "s%d", i);
+        TEXT_FORMAT(spec, "'ports':[{'port':%d}]", 1000 + i);
         put_sharing(&world, "default", name, (uint8_t)(2 + i), "k", spec);
         ck_assert(services_find(look(&world), "default", name)->floating_taken ==
                   (i == FLOATING_SERVICES_MAX));

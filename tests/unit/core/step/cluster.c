@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 static struct address address_of(size_t peer)
 {
@@ -52,7 +53,7 @@ static void note_response(struct cluster *cluster, const struct effect *effect)
     ck_assert_uint_eq(response->request, 0); /* Each request gets exactly one response. */
     response->request = effect->request;
     response->code = effect->code;
-    (void)snprintf(response->text, sizeof(response->text), "%s", (const char *)effect->text.data);
+    TEXT_COPY(response->text, (const char *)effect->text.data);
 }
 
 static void persist(struct cluster *cluster, struct peer *peer)

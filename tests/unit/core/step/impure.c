@@ -13,6 +13,6 @@ int impure_response(void)
     if (impure_started == 0)
         impure_started = (long long)time(NULL);
     impure_calls_count++;
-    (void)puts("no I/O");
+    puts("no I/O");
     return rand() + (int)impure_started;
 }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define START_MS   UINT64_C(1000000)
 #define EPOCH_MS   UINT64_C(1760000000000)
@@ -184,8 +185,7 @@ static void carry_out(struct key_cluster *cluster, size_t index, const struct ef
     case EFFECT_REPLY:
         peer->replied = true;
         peer->reply_code = effect->code;
-        (void)snprintf(peer->reply_text, sizeof(peer->reply_text), "%s",
-                       (const char *)effect->text.data);
+        TEXT_COPY(peer->reply_text, (const char *)effect->text.data);
         return;
     case EFFECT_FATAL:
         peer->fatal = true;
@@ -219,7 +219,7 @@ void key_cluster_start(struct key_cluster *cluster, size_t index)
     struct address address = address_of(index);
     struct error error = ERROR_INIT;
     char name[16];
-    (void)snprintf(name, sizeof(name), "node-%zu", index);
+    TEXT_FORMAT(name, "node-%zu", index);
     peer->generation++;
     config->self.node = peer->node;
     config->self.generation = peer->generation;
@@ -338,7 +338,6 @@ static bool wait_until(struct key_cluster *cluster, uint64_t timeout_ms,
 
 static bool agreed(const struct key_cluster *cluster, uint8_t ignored)
 {
-    (void)ignored;
     for (size_t i = 0; i < cluster->count; i++)
         for (size_t j = 0; j < cluster->count; j++) {
             struct core_member member;
@@ -399,8 +398,7 @@ enum error_code key_cluster_request(struct key_cluster *cluster, size_t index,
 
 static void ban_key(const struct key_cluster *cluster, size_t banned, char key[static 64])
 {
-    (void)snprintf(key, 64, CORE_BAN_PREFIX "%016llx",
-                   (unsigned long long)cluster->peers[banned].node);
+    snprintf(key, 64, CORE_BAN_PREFIX "%016llx", (unsigned long long)cluster->peers[banned].node);
 }
 
 enum error_code key_cluster_ban(struct key_cluster *cluster, size_t peer, size_t banned)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/durability.h"
 #include "wire_messages.h"
@@ -19,7 +20,7 @@ static void start(size_t count)
     cluster_init(&c, count, 1000);
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -191,9 +192,9 @@ START_TEST(concurrent_writes_share_datagrams)
     start(3);
     commit_datagrams_count = 0;
     c.step_ended = count_commit_datagrams;
-    (void)snprintf(body, sizeof(body), "{\"data\":{\"a\":\"%*s\"}}", are_large ? 700 : 1, "");
+    TEXT_FORMAT(body, "{\"data\":{\"a\":\"%*s\"}}", are_large ? 700 : 1, "");
     for (unsigned i = 0; i < writes_count; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%u", i);
+        TEXT_FORMAT(key, "configmaps/default/c%u", i);
         (void)apply_shown(0, key, body);
     }
     ck_assert(core_awaits_verdicts(c.peers[0].core));
@@ -214,7 +215,7 @@ START_TEST(only_an_awaited_write_hurries_the_disk)
     cluster_run(&c, 20);
     ck_assert(core_awaits_objects_on_disk(c.peers[0].core));
     ck_assert(cluster_has(&c, 1, key) && !core_awaits_objects_on_disk(c.peers[1].core));
-    (void)cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_ALL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_ALL, 0);
     cluster_run(&c, 20);
     ck_assert(core_awaits_objects_on_disk(c.peers[1].core));
 }
@@ -365,7 +366,7 @@ START_TEST(an_isolated_node_is_not_a_majority)
     ck_assert_ptr_nonnull(strstr(cluster_response(&c, early)->text, "has not joined the cluster"));
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, false);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     uint64_t late = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 5000);
     cluster_run(&c, 5000);
     expect_response(late, ERROR_NONE);

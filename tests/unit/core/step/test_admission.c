@@ -6,6 +6,7 @@
 
 #include "../existing_object.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
@@ -47,7 +48,7 @@ static void apply(const char *key, const char *text)
     struct model_objects objects;
     struct model_issues issues;
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
     model_objects_fini(&objects);
     model_issues_fini(&issues);
     cluster_run(&c, 100);
@@ -65,11 +66,11 @@ static void apply_webhook(void)
 static void apply_deployment(int replicas, const char *image, bool is_paused)
 {
     char text[512];
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {replicas: "
-                   "%d, paused: %s, selector: {matchLabels: {a: b}}, template: {metadata: {labels: "
-                   "{a: b}}, spec: {containers: [{name: c, image: %s}]}}}}",
-                   replicas, is_paused ? "true" : "false", image);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {replicas: "
+                "%d, paused: %s, selector: {matchLabels: {a: b}}, template: {metadata: {labels: "
+                "{a: b}}, spec: {containers: [{name: c, image: %s}]}}}}",
+                replicas, is_paused ? "true" : "false", image);
     apply("deployments.apps/default/d", text);
 }
 
@@ -110,8 +111,8 @@ START_TEST(an_assignment_without_its_record_admits_no_replacement)
     c.peers[0].disk_stuck = true;
     run_webhook(100, false);
     CORE_OBJECTS_FOREACH (object, c.peers[0].core, RECORDS)
-        (void)snprintf(key, 256, "%s", object->key);
-    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+        snprintf(key, 256, "%s", object->key);
+    cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     ck_assert(key[0] != '\0' && !cluster_has(&c, 0, key));
     run_webhook(10000, true);
     c.peers[0].disk_stuck = false;
@@ -133,10 +134,10 @@ START_TEST(the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone)
     run_webhook(3000, false);
     ck_assert_uint_eq(c.peers[0].pods_started, 1);
     CORE_OBJECTS_FOREACH (object, c.peers[0].core, RECORDS)
-        (void)snprintf(key, 256, "%s", object->key);
+        snprintf(key, 256, "%s", object->key);
     c.pods_linger = true;
-    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
-    (void)cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/d", "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/d", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     ck_assert(cluster_has(&c, 0, key));
     c.pods_linger = false;

@@ -39,7 +39,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 15000);
 }
 
@@ -69,7 +69,7 @@ static char *canonical(const char *manifest)
 static void submit(const char *key, const char *manifest)
 {
     char *body = canonical(manifest);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     mem_free(body);
 }
 
@@ -366,7 +366,7 @@ START_TEST(a_failed_write_of_a_large_object_is_retried_slowly)
     buf_printf(&body, "%.*s%0*d%s", (int)(mark - set), set,
                (int)(WIRE_OBJECT_BODY_BYTES_MAX - strlen(set)), 0, mark + 1);
     mem_free(set);
-    (void)cluster_write(&c, 0, CORE_APPLY, REPLICASET, buf_text(&body), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, REPLICASET, buf_text(&body), CORE_ACK_LOCAL, 0);
     put(DEPLOYMENT, APPS("Deployment", "'replicas':0,", "a:2"));
     failed_writes_count = 0;
     c.step_ended = count_failed_writes;
@@ -414,7 +414,7 @@ START_TEST(a_smaller_set_keeps_the_claim_of_a_pod_that_it_has_not_adopted)
     put("configmaps/default/o", "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'o'}}");
     ck_assert(model_key_parse("configmaps/default/o", &owner));
     model_add_owner(get("pods/default/w-2").body, &owner, get("configmaps/default/o").uid, &body);
-    (void)cluster_write(&c, 0, CORE_APPLY, "pods/default/w-2", buf_text(&body), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, "pods/default/w-2", buf_text(&body), CORE_ACK_LOCAL, 0);
     put(STATEFULSET, APPS("StatefulSet", "'replicas':1," CLAIMS("1Mi"), "a:1"));
     EXPECT_PODS(3, 2);
     ck_assert(!cluster_has(&c, 0, "persistentvolumeclaims/default/d-w-1"));

@@ -8,6 +8,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
@@ -33,7 +34,7 @@ static void put(const char *key, const char *text)
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_ptr_nonnull(json);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 50);
     mem_free(body);
     json_decref(json);
@@ -44,12 +45,12 @@ static void put(const char *key, const char *text)
 static void put_autoscaler(const char *metric)
 {
     char text[1000];
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
-                   "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
-                   "'Deployment','name':'web'},'minReplicas':1,'maxReplicas':8,'metrics':[{%s}],"
-                   "'behavior':{'scaleDown':{'stabilizationWindowSeconds':60}}}}",
-                   metric);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                "'Deployment','name':'web'},'minReplicas':1,'maxReplicas':8,'metrics':[{%s}],"
+                "'behavior':{'scaleDown':{'stabilizationWindowSeconds':60}}}}",
+                metric);
     for (char *letter = text; *letter != '\0'; letter++)
         *letter = *letter == '\'' ? '"' : *letter;
     put(AUTOSCALER, text);
@@ -76,7 +77,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
     put_deployment(2);
     put_autoscaler("'type':'Resource','resource':{'name':'cpu','target':{'type':'Utilization',"
@@ -253,7 +254,7 @@ START_TEST(the_next_coordinator_takes_over)
         (void)run(290, 4);
         ck_assert_uint_eq(pods_count(), 6);
         cluster_start(&c, victim);
-        (void)cluster_agree(&c, 60000);
+        cluster_agree(&c, 60000);
     }
 }
 END_TEST
@@ -269,10 +270,10 @@ START_TEST(scaling_to_zero_disables_autoscaling)
     ck_assert_uint_eq(pods_count(), 1);
     (void)run(290, 6);
     ck_assert_uint_eq(pods_count(), 6);
-    (void)cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
     (void)run(290, 2);
     ck_assert_uint_eq(pods_count(), 6);
-    (void)cluster_write(&c, 1, CORE_DELETE, DEPLOYMENT, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, DEPLOYMENT, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     ck_assert(!cluster_has(&c, 2, DECISION));
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/backups.h"
 
@@ -24,7 +25,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -35,33 +36,33 @@ static void teardown(void)
 
 static void put(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
 }
 
 static void put_claim(const char *name, const char *annotations)
 {
     char key[128], body[512];
-    (void)snprintf(key, sizeof(key), PVC "%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
-                   "\"annotations\":{%s},\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{"
-                   "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
-                   "\"storage\":\"1Mi\"}}}}",
-                   annotations, name);
+    TEXT_FORMAT(key, PVC "%s", name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                "\"annotations\":{%s},\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{"
+                "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
+                "\"storage\":\"1Mi\"}}}}",
+                annotations, name);
     put(key, body);
 }
 
 static void put_deployment(const char *name, const char *pod_spec)
 {
     char key[128], body[1024];
-    (void)snprintf(key, sizeof(key), "deployments.apps/default/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":"
-                   "\"%s\",\"namespace\":\"default\"},\"spec\":{\"replicas\":1,\"selector\":{"
-                   "\"matchLabels\":{\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{"
-                   "\"app\":\"w\"}},%s}}}",
-                   name, pod_spec);
+    TEXT_FORMAT(key, "deployments.apps/default/%s", name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":"
+                "\"%s\",\"namespace\":\"default\"},\"spec\":{\"replicas\":1,\"selector\":{"
+                "\"matchLabels\":{\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{"
+                "\"app\":\"w\"}},%s}}}",
+                name, pod_spec);
     put(key, body);
 }
 
@@ -135,7 +136,7 @@ START_TEST(a_new_pvc_does_not_inherit_a_record)
     put(backup.key, "{\"claim\":\"" PVC "a\",\"series\":5}");
     struct store_object record = existing_object(c.peers[1].core, backup.key);
     ck_assert(!core_backup_record_is_stale(c.peers[1].core, &record));
-    (void)cluster_write(&c, 0, CORE_DELETE, PVC "a", "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, PVC "a", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     put_claim("a", "\"x\":\"y\"");
     record = existing_object(c.peers[1].core, backup.key);

@@ -15,7 +15,7 @@ static void start(size_t count)
     cluster_init(&c, count, 1000);
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -122,8 +122,8 @@ START_TEST(nothing_is_rescheduled_during_a_sync)
     cluster_init(&c, 3, 1000);
     cluster_start(&c, 0);
     cluster_start(&c, 1);
-    (void)cluster_agree(&c, 10000);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_agree(&c, 10000);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started, 1);
 
@@ -148,7 +148,7 @@ START_TEST(nothing_is_rescheduled_during_a_sync)
 
     for (size_t i = 0; i < 2; i++)
         cluster_cut(&c, i, 2, false);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     cluster_run(&c, 3000);
     ck_assert(core_synced(c.peers[2].core));
     ck_assert_uint_eq(c.peers[2].pods_started, 0); /* It now knows that the slot is assigned. */
@@ -244,7 +244,7 @@ static uint64_t bytes_of_the_honest(void)
 START_TEST(a_malicious_member_does_no_harm)
 {
     start(5);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     uint64_t before = bytes_of_the_honest();
     for (int round = 0; round < 100; round++) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
@@ -62,7 +63,7 @@ static enum error_code bind(const char *name, const char *claim, uint64_t sequen
 {
     char uid[MODEL_UID_TEXT_BYTES], body[128];
     struct store_object object = existing_object(cluster.peers[0].core, claim);
-    (void)snprintf(body, sizeof(body), "{\"claim\":\"%s\"}", model_uid_format(object.uid, uid));
+    TEXT_FORMAT(body, "{\"claim\":\"%s\"}", model_uid_format(object.uid, uid));
     return ask(name, body,
                (struct core_register_request){
                    .verb = CORE_REGISTER_WRITE, .check_sequence = true, .sequence = sequence});
@@ -88,10 +89,10 @@ START_TEST(keys_contain_the_namespace)
     char long_key[MODEL_KEY_TEXT_BYTES_MAX], first[MODEL_BINDING_KEY_CHARS_MAX + 1];
     ck_assert_str_eq(key_of(DATA), "volume/a/data");
     ck_assert_str_eq(key_of("persistentvolumes//disk"), "volume//disk");
-    (void)snprintf(long_key, sizeof(long_key), "persistentvolumeclaims/a/%0253d", 1);
-    (void)snprintf(first, sizeof(first), "%s", key_of(long_key));
+    TEXT_FORMAT(long_key, "persistentvolumeclaims/a/%0253d", 1);
+    TEXT_COPY(first, key_of(long_key));
     ck_assert_int_eq(strncmp(first, "volume/a/000", 12), 0);
-    (void)snprintf(long_key, sizeof(long_key), "persistentvolumeclaims/a/%0253d", 2);
+    TEXT_FORMAT(long_key, "persistentvolumeclaims/a/%0253d", 2);
     ck_assert_str_ne(key_of(long_key), first);
 }
 END_TEST
@@ -101,7 +102,7 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_BINDING_REGISTER_BYTES];
     char body[200], uid[MODEL_UID_TEXT_BYTES];
     const struct core_register_request write = {.verb = CORE_REGISTER_WRITE};
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/n%062d/c%0215d", 0, 0);
+    TEXT_FORMAT(key, "persistentvolumeclaims/n%062d/c%0215d", 0, 0);
     const char *const claims[] = {DATA, OTHER, key};
     for (size_t i = 0; i < 3; i++)
         write_object(CORE_CREATE, claims[i]);
@@ -109,8 +110,8 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
     ck_assert_int_eq(bind("volume/b/other", OTHER, 0), ERROR_NONE);
     ck_assert_int_eq(bind(model_binding_register(key, name), key, 0), ERROR_NONE);
     struct store_object object = existing_object(cluster.peers[0].core, DATA);
-    (void)snprintf(body, sizeof(body), "{\"namespace\":\"a\",\"name\":\"data\",\"uid\":\"%s\"}",
-                   model_uid_format(object.uid, uid));
+    TEXT_FORMAT(body, "{\"namespace\":\"a\",\"name\":\"data\",\"uid\":\"%s\"}",
+                model_uid_format(object.uid, uid));
     ck_assert_int_eq(ask("volume//disk", body, write), ERROR_NONE);
     ck_assert_int_eq(
         ask("volume/a/unknown", "{\"claim\":\"11111111-1111-4111-8111-111111111111\"}", write),

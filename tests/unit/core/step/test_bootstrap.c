@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cluster.h"
 
 #define KEY  "configmaps/default/a"
@@ -69,10 +70,10 @@ START_TEST(constant_writes_do_not_block_a_new_node)
     cluster_cut(&c, 0, 1, false);
     for (int i = 0; i < 30000 && !core_has_synchronized(c.peers[1].core); i++) {
         char body[32];
-        (void)snprintf(body, sizeof(body), "{\"data\":{\"a\":\"%d\"}}", i);
+        TEXT_FORMAT(body, "{\"data\":{\"a\":\"%d\"}}", i);
         char key[64];
-        (void)snprintf(key, sizeof(key), KEY "%d", i % 50);
-        (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+        TEXT_FORMAT(key, KEY "%d", i % 50);
+        cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
         cluster_run(&c, 1);
     }
     ck_assert(core_has_synchronized(c.peers[1].core));
@@ -86,8 +87,7 @@ static bool says(size_t peer, const char *text)
     for (size_t i = 0; i < member.problems_count; i++) {
         char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
         const struct bytes published = member.problems[i].message;
-        (void)snprintf(message, sizeof(message), "%.*s", (int)published.size_bytes,
-                       (const char *)published.data);
+        TEXT_FORMAT(message, "%.*s", (int)published.size_bytes, (const char *)published.data);
         if (strstr(message, text) != NULL)
             return true;
     }
@@ -98,7 +98,7 @@ START_TEST(a_node_that_cannot_hold_the_state_tells_its_peers)
 {
     for (int i = 0; i < 40; i++) {
         char key[64];
-        (void)snprintf(key, sizeof(key), KEY "%d", i);
+        TEXT_FORMAT(key, KEY "%d", i);
         ck_assert_int_eq(write_at(0, key), ERROR_NONE);
     }
     cluster_kill(&c, 1);

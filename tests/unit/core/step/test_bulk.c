@@ -110,9 +110,9 @@ START_TEST(a_new_node_receives_most_records_once)
     start(7);
     for (size_t i = 1; i < 6; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     fill(0, 4000, 40000);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     cluster_run(&c, 3000);
     uint64_t before = bytes_sent();
     cluster_start(&c, 6);
@@ -130,7 +130,7 @@ START_TEST(bulk_records_are_not_gossiped)
     start(5);
     for (size_t i = 1; i < 5; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 3000);
     uint64_t before = bytes_sent();
     fill(0, 2000, 0);
@@ -148,7 +148,7 @@ START_TEST(a_few_missed_records_are_gossiped)
     start(5);
     for (size_t i = 1; i < 5; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 3000);
     fill(0, 5, 0);
     ck_assert_uint_le(cluster_agree(&c, 1000), 200);
@@ -161,7 +161,7 @@ START_TEST(partition_halves_converge_quickly)
     start(6);
     for (size_t i = 1; i < 6; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     for (size_t i = 0; i < 3; i++)
         for (size_t k = 3; k < 6; k++)
             cluster_cut(&c, i, k, true);
@@ -238,7 +238,7 @@ START_TEST(hinted_records_are_sent_by_datagram)
     uint64_t hashes[WANTED_COUNT + 2];
     start(2);
     cluster_start(&c, 1);
-    (void)cluster_agree(&c, 5000);
+    cluster_agree(&c, 5000);
     for (uint8_t i = 0; i < WANTED_COUNT + 2; i++)
         hashes[i] = put_and_hash(&bytes, i, i == 0 ? 2500 : 400);
     flush(0, &bytes);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cluster.h"
 #include "effect/canary_errors.h"
 #include "model/decode/ingress.h"
@@ -17,7 +18,7 @@ static void setup(void)
     cluster_init(&c, 2, 1000);
     cluster_start(&c, 0);
     cluster_start(&c, 1);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
 }
 
 static void teardown(void)
@@ -30,13 +31,13 @@ static void put_ingress(const char *annotations)
     char text[1024];
     struct model_objects objects;
     struct model_issues issues;
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: new,"
-                   " annotations: {%s}}, spec: {rules: [{host: a.test, http: {paths: [{path: /,"
-                   " pathType: Prefix, backend: {service: {name: web, port: {number: 80}}}}]}}]}}",
-                   annotations);
+    TEXT_FORMAT(text,
+                "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: new,"
+                " annotations: {%s}}, spec: {rules: [{host: a.test, http: {paths: [{path: /,"
+                " pathType: Prefix, backend: {service: {name: web, port: {number: 80}}}}]}}]}}",
+                annotations);
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, 0, CORE_APPLY, INGRESS, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, INGRESS, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
     model_objects_fini(&objects);
     model_issues_fini(&issues);

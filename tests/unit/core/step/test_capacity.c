@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/problems.h"
 
@@ -11,7 +12,7 @@ static struct cluster cluster;
 static const struct response *write_object(enum core_verb verb, unsigned number)
 {
     char key[40];
-    (void)snprintf(key, sizeof(key), "configmaps/n%u/a", number);
+    TEXT_FORMAT(key, "configmaps/n%u/a", number);
     uint64_t request =
         cluster_write(&cluster, 0, verb, key, verb == CORE_DELETE ? "" : "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&cluster, 20);
@@ -58,7 +59,7 @@ START_TEST(the_smallest_limit_applies_and_a_node_that_is_too_small_is_reported)
     cluster_kill(&cluster, 1);
     cluster.peers[1].objects_max = 50;
     cluster_start(&cluster, 1);
-    (void)cluster_agree(&cluster, 20000);
+    cluster_agree(&cluster, 20000);
     ck_assert_int_eq(write_object(CORE_CREATE, 6)->code, ERROR_NONE);
     cluster_fini(&cluster);
 }

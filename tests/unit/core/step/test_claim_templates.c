@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -23,7 +24,7 @@ static void setup(void)
     cluster_init(&c, 3, 1000);
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -34,12 +35,12 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
 static void delete(size_t peer, const char *key)
 {
-    (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
 /* No node is named "none", so the StatefulSet gets no pods. */
@@ -47,9 +48,9 @@ static void put_named_set(size_t peer, const char *namespace_name, const char *n
                           const char *volume, unsigned replicas, const char *retention)
 {
     char key[256], body[1024];
-    (void)snprintf(key, sizeof(key), "statefulsets.apps/%s/%s", namespace_name, name);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(key, "statefulsets.apps/%s/%s", namespace_name, name);
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"%s\","
         "\"namespace\":\"%s\"},\"spec\":{\"persistentVolumeClaimRetentionPolicy\":{%s},"
         "\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"db\"}},\"template\":{"
@@ -370,7 +371,7 @@ START_TEST(a_node_that_missed_the_retention_deletes_nothing)
     cluster_run(&c, 10000);
     ck_assert(!cluster_has(&c, other, CLAIM("db-1")));
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     expect_claims("db-0 db-2 ");
 }
 END_TEST
@@ -379,7 +380,7 @@ START_TEST(a_mark_does_not_replace_a_concurrent_write)
 {
     scale(0, 1, "Retain");
     json_t *edited = get_json(CLAIM("db-0"));
-    (void)json_object_set_new(field_at(edited, "metadata.labels"), "tier", json_string("gold"));
+    json_object_set_new(field_at(edited, "metadata.labels"), "tier", json_string("gold"));
     put_json((size_t)_i % 3, CLAIM("db-0"), edited);
     scale((size_t)_i / 3, 1, "Delete");
     json_auto_t *stored = get_json(CLAIM("db-0"));
@@ -393,12 +394,12 @@ END_TEST
 static void scale_stuck(int start, int replicas, const char *when)
 {
     json_t *set = set_json(start, replicas, "Retain");
-    (void)json_object_set_new(field_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when,
-                              json_string("Delete"));
-    (void)json_object_set_new(field_at(set, "spec"), "updateStrategy",
-                              json_pack("{s:s}", "type", "OnDelete"));
-    (void)json_object_set_new(field_at(set, "spec.template.spec"), "nodeSelector",
-                              json_pack("{s:s}", "kubernetes.io/hostname", "none"));
+    json_object_set_new(field_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when,
+                        json_string("Delete"));
+    json_object_set_new(field_at(set, "spec"), "updateStrategy",
+                        json_pack("{s:s}", "type", "OnDelete"));
+    json_object_set_new(field_at(set, "spec.template.spec"), "nodeSelector",
+                        json_pack("{s:s}", "kubernetes.io/hostname", "none"));
     put_json(0, SET, set);
     cluster_run(&c, 10000);
 }
@@ -459,8 +460,8 @@ START_TEST(a_claim_with_another_owner_is_kept)
     const struct store_object *owner = core_get(c.peers[0].core, key);
     ck_assert(owner != NULL && model_key_parse(key, &parsed));
     json_t *pvc = get_json(CLAIM("db-1"));
-    (void)json_object_set_new(field_at(pvc, "metadata"), "ownerReferences",
-                              json_pack("[o]", model_owner_reference(&parsed, owner->uid)));
+    json_object_set_new(field_at(pvc, "metadata"), "ownerReferences",
+                        json_pack("[o]", model_owner_reference(&parsed, owner->uid)));
     put_json(0, CLAIM("db-1"), pvc);
     cluster_run(&c, 1000);
     scale(0, 1, "Delete");
@@ -504,7 +505,7 @@ START_TEST(a_scale_down_that_loses_to_the_majority_deletes_nothing)
     scale_locally(absent, 1, "Delete");
     cluster_run(&c, 30000);
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     expect_claims("db-0 db-1 ");
     uid_of(CLAIM("db-1"), later);
     ck_assert_mem_eq(first, later, sizeof(first));
@@ -527,7 +528,7 @@ START_TEST(a_mark_of_a_version_that_lost_deletes_nothing)
     put_set(other, 2, "\"whenScaled\":\"Delete\"");
     cluster_run(&c, 10000);
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     cluster_run(&c, 20000);
     expect_claims("db-0 db-1 db-2 ");
 }
@@ -547,7 +548,7 @@ START_TEST(a_surviving_mark_of_a_version_that_lost_deletes_nothing)
     put_set(other, 2, "\"whenScaled\":\"Delete\"");
     cluster_run(&c, 10000);
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     cluster_run(&c, 20000);
     expect_claims("db-0 db-1 db-2 ");
 }
@@ -558,8 +559,8 @@ END_TEST
 static void submit_policy(size_t peer, const char *when_deleted)
 {
     json_t *set = set_json(0, 3, "Retain");
-    (void)json_object_set_new(field_at(set, "spec.persistentVolumeClaimRetentionPolicy"),
-                              "whenDeleted", json_string(when_deleted));
+    json_object_set_new(field_at(set, "spec.persistentVolumeClaimRetentionPolicy"), "whenDeleted",
+                        json_string(when_deleted));
     put_json(peer, SET, set);
 }
 
@@ -595,8 +596,8 @@ START_TEST(a_reference_of_a_version_that_lost_deletes_nothing)
     expect_claims("db-0 db-1 db-2 ");
     isolate(absent, true);
     json_auto_t *set = get_json(SET);
-    (void)json_object_set_new(field_at(set, "spec"), "persistentVolumeClaimRetentionPolicy",
-                              json_pack("{s:s}", "whenDeleted", "Delete"));
+    json_object_set_new(field_at(set, "spec"), "persistentVolumeClaimRetentionPolicy",
+                        json_pack("{s:s}", "whenDeleted", "Delete"));
     MEM_AUTO char *body = model_dump_generated(set, &(size_t){0});
     put(absent, SET, body);
     cluster_run(&c, 30000);
@@ -604,7 +605,7 @@ START_TEST(a_reference_of_a_version_that_lost_deletes_nothing)
     delete_set(other, _i >= 3);
     cluster_run(&c, 30000);
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     expect_retained_claims();
 }
 END_TEST
@@ -623,11 +624,11 @@ START_TEST(a_reference_that_the_majority_removed_deletes_nothing)
     ck_assert(!has_owner(other, CLAIM("db-0")));
     delete_set(other, false);
     cluster_run(&c, 10000);
-    (void)json_object_set_new(field_at(pvc, "metadata.labels"), "tier", json_string("gold"));
+    json_object_set_new(field_at(pvc, "metadata.labels"), "tier", json_string("gold"));
     MEM_AUTO char *body = model_dump_generated(pvc, &(size_t){0});
     put(absent, CLAIM("db-0"), body);
     isolate(absent, false);
-    (void)cluster_agree(&c, 120000);
+    cluster_agree(&c, 120000);
     expect_retained_claims();
 }
 END_TEST
@@ -650,8 +651,8 @@ static void put_dependent(const char *key, json_t *document)
     uint8_t uid[16];
     uid_of(SET, uid);
     ck_assert(model_key_parse(SET, &set));
-    (void)json_object_set_new(field_at(document, "metadata"), "ownerReferences",
-                              json_pack("[o]", model_owner_reference(&set, uid)));
+    json_object_set_new(field_at(document, "metadata"), "ownerReferences",
+                        json_pack("[o]", model_owner_reference(&set, uid)));
     put_json(0, key, document);
 }
 
@@ -691,7 +692,7 @@ START_TEST(retain_does_not_protect_other_dependents)
     expect_claims("db-0 db-1 db-2 ");
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
         char key[128];
-        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s", names[i]);
+        TEXT_FORMAT(key, "persistentvolumeclaims/default/%s", names[i]);
         put_dependent(key, claim(names[i]));
     }
     expect_claims("db-0 db-1 db-2 db-x logs other-0 xdb-0 ");

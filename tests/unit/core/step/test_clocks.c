@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 
 #define KEY     "configmaps/default/x"
@@ -23,7 +24,7 @@ static void join_all(void)
 {
     for (size_t i = 0; i < c.peers_count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 8000); /* Let the nodes sample enough peer clocks. */
 }
 
@@ -68,9 +69,8 @@ static const char *problem(size_t observer, size_t peer)
     if (member.problems_count == 0)
         return "";
     const struct wire_problem *first = &member.problems[0];
-    (void)snprintf(text, sizeof(text), "%.*s: %.*s", (int)first->reason.size_bytes,
-                   (const char *)first->reason.data, (int)first->message.size_bytes,
-                   (const char *)first->message.data);
+    TEXT_FORMAT(text, "%.*s: %.*s", (int)first->reason.size_bytes, (const char *)first->reason.data,
+                (int)first->message.size_bytes, (const char *)first->message.data);
     return text;
 }
 
@@ -96,7 +96,7 @@ START_TEST(a_wrong_clock_is_overridden_and_reported_until_corrected)
     if (_i % 2 == 1) {
         cluster_kill(&c, 1);
         cluster_start(&c, 1);
-        (void)cluster_agree(&c, 10000);
+        cluster_agree(&c, 10000);
         cluster_run(&c, 1000); /* Without a disk, the node synchronizes first. */
     }
     ck_assert_int_eq(write_at(1)->code, ERROR_NONE);
@@ -187,11 +187,11 @@ START_TEST(a_lone_node_accepts_a_jump_of_years_only_if_it_persists)
     expect_time(0, YEAR_MS);
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
     c.peers[0].wall_ahead_ms = 0;
-    (void)cluster_write(&c, 0, CORE_APPLY, KEY "2", "{}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, KEY "2", "{}", CORE_ACK_LOCAL, 0);
     struct store_object object = existing_object(c.peers[0].core, KEY "2");
     ck_assert_uint_eq(object.created_wall_ms, WALL_0 + c.now_ms);
     static const char claim[] = "persistentvolumeclaims/default/data";
-    (void)cluster_write(&c, 0, CORE_APPLY, claim, "{}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, claim, "{}", CORE_ACK_LOCAL, 0);
     object = existing_object(c.peers[0].core, claim);
     ck_assert_uint_eq(object.created_wall_ms, object.version.hlc >> 16);
 }

@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/coordinator.h"
 #include "shoal/majority.h"
@@ -30,7 +31,7 @@ static void start(void)
     cluster_init(&c, 3, 1000);
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, SETTLED_MS);
     first = coordinator_at(0);
     a = (first + 1) % 3;
@@ -87,7 +88,7 @@ static void expect_body(size_t peer, const char *body)
 static void create(void)
 {
     ck_assert_int_eq(await(swap(a, "{}"), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
 }
 
 static void isolate(size_t peer, bool cut)
@@ -100,7 +101,7 @@ static void isolate(size_t peer, bool cut)
 static void write_unseen(size_t peer, const char *body)
 {
     isolate(peer, true);
-    (void)cluster_write(&c, peer, CORE_APPLY, KEY, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, KEY, body, CORE_ACK_LOCAL, 0);
     isolate(peer, false);
 }
 
@@ -119,10 +120,10 @@ START_TEST(one_of_three_concurrent_writes_wins)
             winner = code == ERROR_NONE ? i : winner;
         }
         ck_assert_uint_eq(winners_count, 1);
-        (void)cluster_agree(&c, 1000);
+        cluster_agree(&c, 1000);
         expect_body(a, bodies[winner]);
         ck_assert_int_eq(await(swap(b, "{}"), 20), ERROR_NONE);
-        (void)cluster_agree(&c, 1000);
+        cluster_agree(&c, 1000);
     }
 }
 END_TEST
@@ -145,7 +146,7 @@ START_TEST(a_deletion_does_not_miss_a_concurrent_finalizer)
         b, (struct core_request){.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED}, "");
     ck_assert_int_eq(await(update, 20), ERROR_NONE);
     ck_assert_int_eq(await(deletion, 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     ck_assert(cluster_has(&c, first, KEY));
 }
 END_TEST
@@ -217,7 +218,7 @@ START_TEST(a_new_coordinator_fetches_the_key_first)
     size_t second = coordinator_at(a), other = second == a ? b : a;
     write_unseen(other, "{\"n\":1}");
     ck_assert_int_eq(await(swap(second, "{\"n\":2}"), 20), ERROR_CONFLICT);
-    (void)cluster_agree(&c, 5000);
+    cluster_agree(&c, 5000);
     expect_body(second, "{\"n\":1}");
 }
 END_TEST
@@ -254,7 +255,7 @@ START_TEST(an_object_and_its_status_have_one_winner)
     uint64_t before = version_at(a);
     uint64_t update = swap_pair(writer, false), status = swap_pair(status_writer, true);
     enum error_code code = await(update, 20), status_code = await(status, 20);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     /* On the coordinator itself, the second write has seen the first. */
     if (writer != first || status_writer != first)
         ck_assert_int_eq(code == ERROR_NONE ? status_code : code, ERROR_CONFLICT);
@@ -353,13 +354,13 @@ START_TEST(writes_find_the_only_bridge_at_once)
     cluster_init(&c, 5, 1000);
     for (size_t i = 0; i < 5; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, SETTLED_MS);
     for (size_t i = 0; i < 4; i++)
         cluster_cut(&c, i / 2, 3 + i % 2, true);
     for (size_t i = 0; i < 20; i++) {
         char key[40];
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%zu", i);
+        TEXT_FORMAT(key, "configmaps/default/c%zu", i);
         const struct core_request request = {
             .verb = CORE_CREATE, .key = key, .commit = CORE_COMMIT_COORDINATED};
         ck_assert_int_eq(await(send_request(i % 2 * 4, request, "{}"), 1000), ERROR_NONE);
@@ -424,14 +425,14 @@ static void restart_cluster(size_t peers_count)
     cluster_init(&c, peers_count, 1000);
     for (size_t i = 0; i < peers_count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, SETTLED_MS);
 }
 
 static void heal_and_expect(size_t isolated, const char *body)
 {
     isolate(isolated, false);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     for (size_t i = 0; i < 3; i++)
         expect_body(i, body);
 }
@@ -475,7 +476,7 @@ START_TEST(the_majority_wins_before_the_verdict)
 {
     create();
     ck_assert_int_eq(await(swap(first, "{\"n\":0}"), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     isolate(first, true);
     uint64_t applied = apply(a, "{\"n\":1}");
     cluster_run(&c, 200);
@@ -503,7 +504,7 @@ START_TEST(a_write_that_can_still_prevail_is_not_a_conflict)
     isolate(first, true);
     cluster_cut(&c, a, b, false);
     if (_i != 2)
-        (void)cluster_write(&c, b, CORE_APPLY, KEY, "{\"n\":2}", CORE_ACK_LOCAL, 0);
+        cluster_write(&c, b, CORE_APPLY, KEY, "{\"n\":2}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 100);
     isolate(first, _i != 0);
     const enum error_code code = await(request, 6000);
@@ -529,7 +530,7 @@ START_TEST(a_deletion_before_the_verdict_is_not_stored)
 {
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
     ck_assert_int_eq(await(swap(first, "{}"), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     isolate(first, true);
     ck_assert_int_eq(await(send_request(first, deletion, ""), REJECT_MS), ERROR_UNAVAILABLE);
     heal_and_expect(first, "{}");
@@ -543,7 +544,7 @@ START_TEST(a_stranded_deletion_undoes_no_later_write)
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
     const char *body = _i % 2 == 0 ? "{}" : "{\"metadata\":{\"finalizers\":[\"example.com/f\"]}}";
     ck_assert_int_eq(await(swap(first, body), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     const uint64_t base_hlc = version_at(first), request = send_request(first, deletion, "");
     while (version_at(first) == base_hlc) {
         cluster_run(&c, 1);
@@ -566,12 +567,12 @@ START_TEST(a_rejected_deletion_is_not_resumed)
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
     create();
     ck_assert_int_eq(await(swap(a, "{\"n\":0}"), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     isolate(first, true);
     (void)send_request(a, deletion, "");
     cluster_run(&c, 20);
     cluster_kill(&c, a);
-    (void)cluster_write(&c, first, CORE_APPLY, KEY, "{\"n\":1}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, first, CORE_APPLY, KEY, "{\"n\":1}", CORE_ACK_LOCAL, 0);
     isolate(first, false);
     cluster_run(&c, 15000);
     expect_body(b, "{\"n\":1}");
@@ -628,7 +629,7 @@ static void split(uint32_t side, bool cut)
 /* Waits until gossip has given up on the write. */
 static void write_long_ago(size_t peer, enum core_verb verb, const char *body)
 {
-    (void)cluster_write(&c, peer, verb, KEY, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, verb, KEY, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
 }
 
@@ -674,7 +675,7 @@ START_TEST(a_handover_asks_a_quorum_of_the_voters)
     cluster_start(&c, a);
     cluster_run(&c, 10000);
     ck_assert_int_eq(await(swap(first, "{}"), 2000), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     split(side, true);
     ck_assert_int_eq(
         await(cluster_write(&c, a, CORE_APPLY, KEY, "{\"n\":1}", CORE_ACK_MAJORITY, 0), 20),
@@ -694,9 +695,9 @@ START_TEST(a_handover_asks_the_previous_coordinator)
     cluster_run(&c, 15000);
     const size_t previous = coordinator_at((size_t)__builtin_ctz(~side));
     split(side, false);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     split(1u << previous, true);
-    (void)cluster_write(&c, previous, CORE_APPLY, KEY, "{\"n\":1}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, previous, CORE_APPLY, KEY, "{\"n\":1}", CORE_ACK_LOCAL, 0);
     uint64_t request = swap(first, "{\"n\":2}");
     cluster_run(&c, 100);
     split(0, false);
@@ -748,12 +749,12 @@ START_TEST(a_minority_resumes_no_deletion)
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
     create();
     ck_assert_int_eq(await(swap(a, "{\"n\":0}"), 20), ERROR_NONE);
-    (void)cluster_agree(&c, 1000);
+    cluster_agree(&c, 1000);
     isolate(first, true);
     uint64_t request = send_request(a, deletion, "");
     cluster_run(&c, 20);
-    (void)cluster_write(&c, first, CORE_APPLY, KEY, "{\"metadata\":{\"finalizers\":[\"a/f\"]}}",
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, first, CORE_APPLY, KEY, "{\"metadata\":{\"finalizers\":[\"a/f\"]}}",
+                  CORE_ACK_LOCAL, 0);
     isolate(first, false);
     isolate(b, true);
     ck_assert_int_eq(await(request, REJECT_MS), ERROR_NONE);
@@ -810,7 +811,7 @@ START_TEST(a_pair_follows_the_rule_of_larger_clusters)
     ck_assert_int_eq(await(request, 210), ERROR_NONE);
     ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "majority"));
     cluster_cut(&c, 0, 1, false);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     expect_body(1 - voter, "{\"n\":1}");
 }
 END_TEST
@@ -833,7 +834,7 @@ START_TEST(a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term)
     for (int i = 0; i < 30; i++)
         ck_assert_int_eq(await(apply(1, i % 2 == 0 ? "{\"n\":2}" : "{\"n\":3}"), 210), ERROR_NONE);
     if (_i == 1)
-        (void)cluster_write(&c, 1, CORE_DELETE, KEY, "", CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 1, CORE_DELETE, KEY, "", CORE_ACK_LOCAL, 0);
     cluster_cut(&c, 1, 2, false);
     cluster_run(&c, 20000);
     isolate(0, false);

@@ -8,6 +8,7 @@
 #include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "effect/replica_task.h"
 #include "model/encoding/json_field.h"
@@ -35,22 +36,22 @@ __attribute__((format(printf, 2, 3))) static void put(const char *key, const cha
     struct error error = ERROR_INIT;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
         *quote = '"';
     json_auto_t *json = json_loads(text, 0, NULL);
     ck_assert_msg(json != NULL && model_canonicalize(json, &body, &size_bytes, &error) == 0,
                   "%s: %s", text, error.message);
-    (void)snprintf(text, sizeof(text), "%.*s", (int)size_bytes, body);
+    TEXT_FORMAT(text, "%.*s", (int)size_bytes, body);
     mem_free(body);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
 }
 
 static const char *key_of(const char *prefix, const char *name)
 {
     static char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%s/%s", prefix, name);
+    TEXT_FORMAT(key, "%s/%s", prefix, name);
     return key;
 }
 
@@ -59,8 +60,8 @@ static const char *name_of(size_t peer)
     static char name[64];
     struct core_member member;
     ck_assert(core_member(c.peers[0].core, c.peers[peer].node, &member));
-    (void)snprintf(name, sizeof(name), "%.*s", (int)member.record->name.size_bytes,
-                   (const char *)member.record->name.data);
+    TEXT_FORMAT(name, "%.*s", (int)member.record->name.size_bytes,
+                (const char *)member.record->name.data);
     return name;
 }
 
@@ -129,8 +130,7 @@ static const char *annotation_of(const char *key, const char *name)
     static char text[256];
     struct store_object object = existing_object(c.peers[1].core, key);
     json_auto_t *json = model_body_parse(object.body);
-    (void)snprintf(text, sizeof(text), "%s",
-                   json_text(json_object_get(field_at(json, "metadata.annotations"), name)));
+    TEXT_COPY(text, json_text(json_object_get(field_at(json, "metadata.annotations"), name)));
     return text;
 }
 
@@ -159,22 +159,21 @@ static void isolate(size_t peer, bool is_cut)
 
 static void delete_object(const char *key)
 {
-    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
 }
 
 static const char *pin_of(size_t peer)
 {
     static char text[128];
-    (void)snprintf(text, sizeof(text), "%016llx/%s", (unsigned long long)c.peers[peer].node,
-                   name_of(peer));
+    TEXT_FORMAT(text, "%016llx/%s", (unsigned long long)c.peers[peer].node, name_of(peer));
     return text;
 }
 
 static void remove_node(uint64_t node)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
-    (void)cluster_write(&c, 0, CORE_APPLY, core_removal_key(node, key), "{}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, core_removal_key(node, key), "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
 }
 
@@ -186,7 +185,7 @@ static void setup(void)
         cluster_start(&c, i);
         list_mounts(i, NULL);
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     put_driver("");
     put("storageclasses.storage.k8s.io//a",
         "{" STORAGE "'kind':'StorageClass','metadata':{'name':'a'},'provisioner':'a.example',"
@@ -238,7 +237,7 @@ START_TEST(a_provisioner_can_reject_the_selected_node)
     register_driver(1, 9);
     cluster_run(&c, 500);
     run_pod("a", "");
-    (void)snprintf(first, sizeof(first), "%s", SELECTED());
+    TEXT_COPY(first, SELECTED());
     put_claim("a", "'annotations':{'" MODEL_ANNOTATION_PROVISIONER_BETA "':'a.example'},");
     cluster_run(&c, 5000);
     ck_assert_str_ne(SELECTED(), "");
@@ -390,7 +389,7 @@ static bool has_register(const char *handle)
     KUBE_LOCAL_TREE(persistent_volume, volume, json);
     const struct core_register_request strong = {.verb = CORE_REGISTER_DELETE};
     model_volume_id(volume, id);
-    (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
+    TEXT_FORMAT(key, "volume//csi:%s", id);
     cluster_step(
         &c, 0,
         &(struct event){
@@ -409,12 +408,11 @@ START_TEST(only_a_removal_ends_the_wait_for_a_pinned_volume)
     contend(false);
     cluster_kill(&c, 1);
     cluster_run(&c, 30000);
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016llx",
-                   (unsigned long long)c.peers[1].node);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016llx", (unsigned long long)c.peers[1].node);
     if (_i == 0)
         ck_assert(has_register("same"));
     else
-        (void)cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 30000);
     ck_assert_uint_eq(pods_on(2), 0);
     remove_node(c.peers[1].node);
@@ -471,7 +469,7 @@ static void set_finalizers(const char *key, json_t *finalizers)
 {
     struct store_object object = existing_object(c.peers[0].core, key);
     json_auto_t *json = model_body_parse(object.body);
-    (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers", finalizers);
+    json_object_set_new(json_object_get(json, "metadata"), "finalizers", finalizers);
     char *text = json_dumps(json, JSON_COMPACT);
     put(key, "%s", text);
     mem_free(text);
@@ -483,8 +481,8 @@ static void report_attached(const char *key)
     char status_key[MODEL_KEY_TEXT_BYTES_MAX], body[512];
     const struct store_object *object = core_get(c.peers[0].core, key);
     ck_assert(object != NULL && model_status_key_of(key, object->uid, status_key));
-    (void)snprintf(body, sizeof(body), "{\"object\":\"%s\",\"status\":{\"attached\":true}}", key);
-    (void)cluster_write(&c, 0, CORE_APPLY, status_key, body, CORE_ACK_LOCAL, 0);
+    TEXT_FORMAT(body, "{\"object\":\"%s\",\"status\":{\"attached\":true}}", key);
+    cluster_write(&c, 0, CORE_APPLY, status_key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
 }
 

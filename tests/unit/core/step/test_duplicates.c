@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/object/volume.h"
 
@@ -20,7 +21,7 @@ static void setup(void)
     describes_volume = false;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -31,8 +32,8 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body,
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body, CORE_ACK_LOCAL,
+                  0);
 }
 
 static void apply_claim(size_t peer)
@@ -43,11 +44,11 @@ static void apply_claim(size_t peer)
             "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"disk\"},"
             "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"capacity\":{\"storage\":\"1Mi\"},"
             "\"hostPath\":{\"path\":\"/disk\"}}}");
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
-                   "\"name\":\"data\",\"namespace\":\"default\"},\"spec\":{\"accessModes\":["
-                   "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}%s}}",
-                   describes_volume ? ",\"volumeName\":\"disk\"" : "");
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                "\"name\":\"data\",\"namespace\":\"default\"},\"spec\":{\"accessModes\":["
+                "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}%s}}",
+                describes_volume ? ",\"volumeName\":\"disk\"" : "");
     put(peer, CLAIM, body);
 }
 
@@ -107,7 +108,7 @@ START_TEST(the_bound_claim_wins_after_a_partition)
         apply_claim(i);
     for (size_t i = 1; i < PEERS; i++)
         isolate(i, false);
-    (void)cluster_agree(&c, 60000);
+    cluster_agree(&c, 60000);
     cluster_run(&c, 8000);
     expect_only(&first);
     ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
@@ -153,7 +154,7 @@ START_TEST(a_volume_is_reclaimed_with_a_delay_after_the_last_finalizer)
     apply(0);
     cluster_run(&c, 15000);
     CORE_OBJECTS_FOREACH (object, c.peers[0].core, "persistentvolumes/") {
-        (void)snprintf(volume, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
+        snprintf(volume, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
         break;
     }
     put(0, WORKLOAD, "");

@@ -40,7 +40,7 @@ static void put(const char *key, const char *api_version, const char *kind, json
     json_t *json = json_pack("{s:s, s:s, s:{s:s}, s:o}", "apiVersion", api_version, "kind", kind,
                              "metadata", "name", "web", "spec", spec);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     mem_free(body);
     json_decref(json);
@@ -70,7 +70,7 @@ static void setup(void)
     c.step_ended = refresh_if_notified;
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     put("services/default/web", "v1", "Service",
         json_pack("{s:s, s:{s:s}}", "clusterIP", "None", "selector", "app", "web"));
 }

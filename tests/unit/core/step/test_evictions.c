@@ -15,7 +15,7 @@ static void setup(void)
     cluster_init(&c, PEERS, 1000);
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
 }
 
 static void teardown(void)

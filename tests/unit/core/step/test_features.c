@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_search.h"
 #include "shoal/features.h"
@@ -50,7 +51,7 @@ static struct cluster c;
 static const char *body_of(const struct sample *sample)
 {
     static char text[512];
-    (void)snprintf(text, sizeof(text), "%s", sample->body);
+    TEXT_COPY(text, sample->body);
     for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
         *quote = '"';
     return text;
@@ -88,7 +89,7 @@ START_TEST(a_sample_is_rejected_beside_an_older_agent)
     const struct core_feature *feature = samples[_i].feature;
     start_pair((uint16_t)(feature->schema - 1));
     cluster_start(&c, 1);
-    (void)cluster_agree(&c, 5000);
+    cluster_agree(&c, 5000);
     const struct response *response = write_sample(&samples[_i]);
     ck_assert_int_eq(response->code, ERROR_UNSUPPORTED);
     ck_assert_ptr_nonnull(strstr(response->text, feature->name));

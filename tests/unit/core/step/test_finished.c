@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/load.h"
 #include "shoal/quotas.h"
@@ -21,7 +22,7 @@ static void start(size_t objects_max, size_t assignments_max)
         c.peers[i].assignments_max = assignments_max;
         cluster_start(&c, i);
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 20000);
 }
 
@@ -35,7 +36,7 @@ static bool apply(const char *key, const char *text)
     struct model_objects objects;
     struct model_issues issues;
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
     model_objects_fini(&objects);
     model_issues_fini(&issues);
     cluster_run(&c, 100);
@@ -45,11 +46,11 @@ static bool apply(const char *key, const char *text)
 static bool apply_job(unsigned number, const char *fields)
 {
     char key[64], text[512];
-    (void)snprintf(key, sizeof(key), "jobs.batch/default/j%u", number);
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: batch/v1, kind: Job, metadata: {name: j%u}, spec: {%s template: "
-                   "{spec: {restartPolicy: Never, " POD_SPEC "}}}}",
-                   number, fields);
+    TEXT_FORMAT(key, "jobs.batch/default/j%u", number);
+    TEXT_FORMAT(text,
+                "{apiVersion: batch/v1, kind: Job, metadata: {name: j%u}, spec: {%s template: "
+                "{spec: {restartPolicy: Never, " POD_SPEC "}}}}",
+                number, fields);
     return apply(key, text);
 }
 

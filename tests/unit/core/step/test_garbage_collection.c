@@ -6,6 +6,7 @@
 
 #include "../existing_object.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/load.h"
 #include "model/object/owner.h"
@@ -23,7 +24,7 @@ static void setup(void)
     cluster_init(&c, 3, 1000);
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -34,18 +35,17 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 20);
 }
 
 static void delete(size_t peer, const char *key)
 {
-    (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
 static bool count(void *context, const struct store_object *object)
 {
-    (void)object;
     ++*(size_t *)context;
     return true;
 }
@@ -63,10 +63,10 @@ static void fill(size_t peer)
     char key[64];
     put(peer, NAMESPACE, NAMESPACE_BODY);
     for (int i = 0; i < MANY; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/lab/c%d", i);
+        TEXT_FORMAT(key, "configmaps/lab/c%d", i);
         put(peer, key, "{\"data\":{\"a\":\"b\"}}");
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
 }
 
 /* Without RANK_MS in tasks_run(), only the coordinator would collect. */
@@ -135,10 +135,10 @@ END_TEST
 static void put_child(const char *key, const char *uid)
 {
     char body[512];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":[{\"apiVersion\":"
-                   "\"v1\",\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%s\"}]}}",
-                   uid);
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":[{\"apiVersion\":"
+                "\"v1\",\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%s\"}]}}",
+                uid);
     put(1, key, body);
 }
 
@@ -170,7 +170,7 @@ START_TEST(a_minority_collects_nothing_that_its_own_apply_condemns)
     put(0, "configmaps/default/owner", "{}");
     put(0, key, "{}");
     struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
-    (void)model_uid_format(owner.uid, uid);
+    model_uid_format(owner.uid, uid);
     delete (0, "configmaps/default/owner");
     cluster_run(&c, 1000);
     cluster_cut(&c, 1, 0, true);
@@ -236,9 +236,9 @@ START_TEST(a_coordinated_deletion_orphans_its_dependents_through_any_peer)
     size_t found = 0;
     put(0, "configmaps/default/owner", "{}");
     struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
-    (void)model_uid_format(owner.uid, uid);
+    model_uid_format(owner.uid, uid);
     for (size_t i = 0; i < children_count; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/default/child-%zu", i);
+        TEXT_FORMAT(key, "configmaps/default/child-%zu", i);
         put_child(key, uid);
     }
     cluster_run(&c, 35000);
@@ -413,9 +413,9 @@ START_TEST(a_node_that_missed_the_orphaning_spares_the_dependents)
     put(0, "configmaps/default/owner",
         _i % 2 == 0 ? "{}" : "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
     struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
-    (void)model_uid_format(owner.uid, uid);
+    model_uid_format(owner.uid, uid);
     for (size_t i = 0; i < MANY; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/default/child-%zu", i);
+        TEXT_FORMAT(key, "configmaps/default/child-%zu", i);
         put_child(key, uid);
     }
     cluster_run(&c, 35000);
@@ -503,7 +503,7 @@ START_TEST(a_node_that_empties_a_namespace_late_spares_recreated_objects)
     char key[64];
     fill(0);
     put(0, PVC, _i == 0 ? RELEASED : HELD(FIRST));
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     isolate(2, true);
     delete (2, NAMESPACE);
     struct core *suspended = suspend(2);
@@ -524,7 +524,7 @@ START_TEST(a_node_that_empties_a_namespace_late_spares_recreated_objects)
     cluster_run(&c, 60000);
     expect_everywhere(PVC);
     for (int i = 0; i < MANY; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/lab/c%d", i);
+        TEXT_FORMAT(key, "configmaps/lab/c%d", i);
         expect_everywhere(key);
     }
 }
@@ -545,12 +545,12 @@ START_TEST(a_node_that_collects_late_spares_a_recreated_dependent)
     char uid[MODEL_UID_TEXT_BYTES], children[MANY][64];
     put(0, key, RELEASED);
     struct store_object owner = existing_object(c.peers[0].core, key);
-    (void)model_uid_format(owner.uid, uid);
+    model_uid_format(owner.uid, uid);
     for (int i = 0; i < MANY; i++) {
-        (void)snprintf(children[i], sizeof(children[i]), "configmaps/default/child-%d", i);
+        TEXT_FORMAT(children[i], "configmaps/default/child-%d", i);
         put_child(children[i], uid);
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     isolate(2, true);
     if (_i == 0)
         delete (2, key);
@@ -634,16 +634,15 @@ START_TEST(foreground_deletion_spares_a_dependent_with_an_unknown_owner)
     char uid[MODEL_UID_TEXT_BYTES], other_uid[MODEL_UID_TEXT_BYTES], body[512];
     put(0, key, RELEASED);
     struct store_object owner = existing_object(c.peers[0].core, key);
-    (void)model_uid_format(owner.uid, uid);
+    model_uid_format(owner.uid, uid);
     isolate(2, true);
     put(2, other, RELEASED);
     owner = existing_object(c.peers[2].core, other);
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":["
-        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%s\"},"
-        "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"name\":\"other\",\"uid\":\"%s\"}]}}",
-        uid, _i == 1 ? "Pod" : "ConfigMap", model_uid_format(owner.uid, other_uid));
+    TEXT_FORMAT(body,
+                "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":["
+                "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%s\"},"
+                "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"name\":\"other\",\"uid\":\"%s\"}]}}",
+                uid, _i == 1 ? "Pod" : "ConfigMap", model_uid_format(owner.uid, other_uid));
     put(0, "configmaps/default/child", body);
     if (_i == 2)
         delete (2, other);
@@ -934,7 +933,6 @@ static void put_subject(size_t peer, char ret_status_key[static MODEL_KEY_TEXT_B
 
 static bool count_version(void *context, const struct store_object *object, bool lost)
 {
-    (void)lost;
     return count(context, object);
 }
 
@@ -943,14 +941,14 @@ START_TEST(later_status_writes_do_not_undo_an_edit_and_leave_no_history)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     size_t versions_count = 0;
     put_subject(0, key);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     isolate(2, true);
     put(2, SUBJECT, "{\"data\":{\"a\":\"edited\"}}");
     put(2, key, STATUS("one"));
     put(0, key, STATUS("two"));
     put(0, key, STATUS("three"));
     isolate(2, false);
-    (void)cluster_agree(&c, 30000);
+    cluster_agree(&c, 30000);
     struct store_object subject = existing_object(c.peers[0].core, SUBJECT);
     ck_assert_uint_eq(subject.body.size_bytes, strlen("{\"data\":{\"a\":\"edited\"}}"));
     core_each_version(c.peers[0].core, key, count_version, &versions_count);
@@ -962,7 +960,7 @@ START_TEST(a_status_written_during_the_deletion_of_its_object_is_deleted)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     put_subject(0, key);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     isolate(2, true);
     delete (0, SUBJECT);
     cluster_run(&c, 1000);
@@ -995,9 +993,8 @@ static void put_widget_of(size_t peer, const char *key, const char *definition_k
                           const uint8_t definition_uid[static 16], const char *metadata)
 {
     char uid[MODEL_UID_TEXT_BYTES], body[200];
-    (void)snprintf(body, sizeof(body),
-                   "{\"metadata\":{%s},\"shoal\":{\"definition\":\"%s\",\"uid\":\"%s\"}}", metadata,
-                   strrchr(definition_key, '/') + 1, model_uid_format(definition_uid, uid));
+    TEXT_FORMAT(body, "{\"metadata\":{%s},\"shoal\":{\"definition\":\"%s\",\"uid\":\"%s\"}}",
+                metadata, strrchr(definition_key, '/') + 1, model_uid_format(definition_uid, uid));
     put(peer, key, body);
 }
 
@@ -1031,7 +1028,7 @@ static void delete_definition(size_t peer, const char *key)
 static void reconnect_last_peer(void)
 {
     cut_off_last_peer(false);
-    (void)cluster_agree(&c, 60000);
+    cluster_agree(&c, 60000);
     cluster_run(&c, 10000);
 }
 
@@ -1041,7 +1038,7 @@ START_TEST(a_definition_deletes_only_the_objects_that_it_admitted)
     put_widget_of(1, WIDGET("foreign"), WIDGETS, (const uint8_t[16]){1}, "");
     put(0, WIDGETS, DEFINITION_BODY);
     put_widget(0, WIDGET("own"), WIDGETS, "");
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cut_off_last_peer(true);
     put_widget(2, WIDGET("unseen"), WIDGETS, "");
     delete_definition(0, WIDGETS);
@@ -1060,7 +1057,7 @@ START_TEST(an_object_outlives_an_earlier_deletion_of_its_definition)
     put(0, WIDGETS, DEFINITION_BODY);
     if (_i == STILL_TERMINATING)
         put_widget(0, WIDGET("held"), WIDGETS, "\"finalizers\":[\"example.com/hold\"]");
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cut_off_last_peer(true);
     if (_i == RECREATED_WITH_CLOCK_AHEAD)
         c.peers[0].wall_ahead_ms = c.peers[1].wall_ahead_ms = 15000;
@@ -1088,7 +1085,7 @@ START_TEST(an_object_without_a_definition_does_not_hold_its_namespace)
 {
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, WIDGETS, DEFINITION_BODY);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cut_off_last_peer(true);
     delete_definition(0, WIDGETS);
     put_widget(2, WIDGET("new"), WIDGETS, "\"finalizers\":[\"example.com/hold\"]");

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/majority.h"
 #include "shoal/problems.h"
@@ -18,7 +19,7 @@ static void start(size_t count)
     cluster_init(&c, count, 1000);
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 60000);
 }
 
@@ -271,12 +272,12 @@ START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
     cluster_run(&c, 20000);
     const struct response *refusal = reset_voters(last, "");
     ck_assert_int_eq(refusal->code, ERROR_CONFLICT);
-    (void)snprintf(off, sizeof(off), "%s", strstr(refusal->text, "--off-for-good=") + 15);
+    TEXT_COPY(off, strstr(refusal->text, "--off-for-good=") + 15);
     size_t named_count = 1;
     for (const char *at = off; *at != '\0'; at++)
         named_count += *at == ',';
     ck_assert_uint_eq(named_count, lost_count);
-    (void)snprintf(part, sizeof(part), "%.*s", (int)strlen(off) - 1, off);
+    TEXT_FORMAT(part, "%.*s", (int)strlen(off) - 1, off);
     ck_assert_int_eq(reset_voters(last, part)->code, ERROR_CONFLICT);
     ck_assert_int_eq(create_register(last), ERROR_UNAVAILABLE);
     ck_assert_int_eq(reset_voters(last, off)->code, ERROR_NONE);
@@ -328,7 +329,7 @@ START_TEST(an_old_voter_yields_as_soon_as_it_is_in_contact)
     ck_assert_int_eq(create_register(1), ERROR_NONE);
     cluster_run(&c, 60000 + 7000 * (uint64_t)_i);
     cluster_cut(&c, 0, 1, false);
-    (void)cluster_agree(&c, 60000);
+    cluster_agree(&c, 60000);
     cluster_run(&c, 10);
     ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/evictions.h"
 #include "shoal/shutdown.h"
@@ -34,7 +35,7 @@ static void start(size_t count, enum core_profile profile)
     c.profile = profile;
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
     cluster_run(&c, 1000);
 }
 
@@ -84,7 +85,7 @@ END_TEST
 START_TEST(assignments_from_before_a_restart_are_rescheduled)
 {
     start(3, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000); /* Let all timers from the write expire. */
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       2);
@@ -112,7 +113,7 @@ START_TEST(a_complete_status_triggers_a_reconcile_of_stale_assignments)
     struct wire_node_status status;
     struct buf payload = BUF_INIT;
     start(3, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     size_t holder = c.peers[1].pods_started > 0 ? 1 : 2;
     ck_assert_uint_gt(c.peers[holder].pods_started, 0);
@@ -174,7 +175,7 @@ START_TEST(an_up_to_date_node_learns_that_it_is_synchronized)
 {
     uint64_t longest_ms = 0;
     start(PEERS_COUNT, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     for (size_t i = 1; i < PEERS_COUNT; i++) {
         cluster_kill(&c, i);
@@ -198,10 +199,9 @@ START_TEST(deaths_trigger_reconciles_and_suspicions_do_not)
     struct core_stats before, after;
     char picky[sizeof(web) + 64];
     const char *pod = strstr(web, "\"restartPolicy\"");
-    snprintf(picky, sizeof(picky), "%.*s\"nodeSelector\":{\"disk\":\"none\"},%s", (int)(pod - web),
-             web, pod);
+    TEXT_FORMAT(picky, "%.*s\"nodeSelector\":{\"disk\":\"none\"},%s", (int)(pod - web), web, pod);
     start(4, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, picky, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, picky, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     core_stats(c.peers[0].core, &before);
     for (unsigned doubts = 0; doubts < 10; doubts++) {
@@ -237,10 +237,10 @@ START_TEST(reconcile_interval_grows_with_pending_slots)
     char many[sizeof(web) + 64];
     const char *pod = strstr(web, "\"restartPolicy\""), *count = strstr(web, "\"replicas\":2");
     const char *rest = count + strlen("\"replicas\":2");
-    snprintf(many, sizeof(many), "%.*s\"replicas\":4000%.*s\"nodeSelector\":{\"disk\":\"none\"},%s",
-             (int)(count - web), web, (int)(pod - rest), rest, pod);
+    TEXT_FORMAT(many, "%.*s\"replicas\":4000%.*s\"nodeSelector\":{\"disk\":\"none\"},%s",
+                (int)(count - web), web, (int)(pod - rest), rest, pod);
     start(4, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, many, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, many, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     core_stats(c.peers[0].core, &before);
     for (unsigned restarts = 0; restarts < 40; restarts++) {
@@ -258,7 +258,7 @@ END_TEST
 START_TEST(a_departure_is_acknowledged_and_observed)
 {
     start(3, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     uint64_t request = ++c.requests;
     uint64_t stopped = c.peers[0].pods_stopped;
@@ -333,8 +333,8 @@ struct pods {
 static void note_pod(struct pods *pods, const struct wire_assignment *assignment)
 {
     ck_assert_uint_lt(pods->count, 4);
-    (void)snprintf(pods->keys[pods->count], sizeof(pods->keys[0]), "pods/default/%.*s",
-                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
+    snprintf(pods->keys[pods->count], sizeof(pods->keys[0]), "pods/default/%.*s",
+             (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
     pods->nodes[pods->count++] = assignment->node;
 }
 
@@ -342,7 +342,7 @@ START_TEST(one_pod_is_deleted_wherever_it_runs)
 {
     struct pods pods = {.count = 0};
     start(3, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
         note_pod(&pods, assignment);
@@ -371,7 +371,7 @@ START_TEST(a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk)
 {
     struct pods pods = {.count = 0};
     start(1, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
         note_pod(&pods, assignment);
@@ -390,7 +390,7 @@ static size_t run_web(struct pods *pods, size_t *ret_host)
 {
     start(3, CORE_PROFILE_LAN);
     c.pods_run = true;
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
         note_pod(pods, assignment);
@@ -520,7 +520,7 @@ START_TEST(messages_are_traced_only_while_watched)
     start(2, CORE_PROFILE_LAN);
     ck_assert_uint_eq(c.peers[0].traces_fine, 0);
     c.peers[0].traces_messages = true;
-    (void)cluster_write(&c, 1, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_uint_gt(c.peers[0].traces_fine, 10);
     uint64_t before = c.peers[0].traces_fine;
@@ -569,7 +569,7 @@ START_TEST(nothing_starts_before_it_is_on_disk)
     start(3, CORE_PROFILE_LAN);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].disk_stuck = true;
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 500);
     for (size_t i = 0; i < 3; i++) {
         ck_assert(cluster_has(&c, i, WEB));
@@ -590,7 +590,7 @@ START_TEST(pods_start_although_every_disk_is_slow)
     start(3, CORE_PROFILE_LAN);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].disk_extra_ms = 3000;
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 30000);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       2);
@@ -605,11 +605,10 @@ START_TEST(an_unschedulable_slot_has_a_reason)
     const char *container = strstr(web, "\"name\":\"web\"}],");
     char text[512];
     ck_assert_ptr_nonnull(container);
-    (void)snprintf(body, sizeof(body),
-                   "%.*s\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100\"}}}],%s",
-                   (int)(container - web), web, container + strlen("\"name\":\"web\"}],"));
+    TEXT_FORMAT(body, "%.*s\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100\"}}}],%s",
+                (int)(container - web), web, container + strlen("\"name\":\"web\"}],"));
     start(3, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     struct store_object object = existing_object(c.peers[0].core, WEB);
     ck_assert_uint_gt(strlen(core_why_pending(c.peers[0].core, object.uid, 0, text, sizeof(text))),
@@ -630,7 +629,7 @@ START_TEST(a_waiting_pod_reports_its_reason)
     memset(reason, 'r', sizeof(reason) - 1);
     memset(message, 'm', sizeof(message) - 1);
     start(2, CORE_PROFILE_LAN);
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (each, core_store(c.peers[0].core)) {
         memcpy(pod_uid, each->pod_uid, sizeof(pod_uid));
@@ -662,8 +661,8 @@ START_TEST(a_large_workload_is_offered_by_stream)
 {
     static char body[8192], note[4000];
     memset(note, 'n', sizeof(note) - 1);
-    (void)snprintf(body, sizeof(body), "%.*s\"annotations\":{\"note\":\"%s\"},%s",
-                   (int)(strstr(web, "\"name\"") - web), web, note, strstr(web, "\"name\""));
+    TEXT_FORMAT(body, "%.*s\"annotations\":{\"note\":\"%s\"},%s",
+                (int)(strstr(web, "\"name\"") - web), web, note, strstr(web, "\"name\""));
     start(3, CORE_PROFILE_LAN);
     uint64_t request = cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
@@ -706,7 +705,7 @@ START_TEST(an_unknown_local_assignment_is_released)
                 .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = (uint8_t)(2 - to)},
                             .port = 7600},
                 .payload = {bytes.data, bytes.size_bytes}});
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     for (size_t i = 0; i < 2; i++)
         ck_assert_ptr_null(core_assignment_of_pod(c.peers[i].core, assignment.pod_uid));
     buf_fini(&bytes);
@@ -749,7 +748,7 @@ static size_t start_with_pods(size_t count)
     size_t peer = 0;
     start(count, CORE_PROFILE_LAN);
     c.pods_run = true;
-    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     while (peer < count && c.peers[peer].pods_count == 0)
         peer++;

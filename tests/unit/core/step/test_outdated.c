@@ -40,7 +40,7 @@ static void setup(void)
     c.peers[OLD].schema = CORE_SCHEMA - 1;
     for (size_t i = 0; i < OLD; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 30000); /* All three become voters. */
 }
 
@@ -122,7 +122,7 @@ static void expect_kept_out(void)
 
 static void expect_admitted(void)
 {
-    (void)cluster_agree(&c, 30000);
+    cluster_agree(&c, 30000);
     cluster_run(&c, 15000);
     ck_assert_uint_eq(count_reports("kept out"), 0);
     ck_assert_uint_eq(c.peers[OLD].pods_count, 1);
@@ -163,7 +163,7 @@ START_TEST(two_older_agents_do_not_readmit_each_other)
     for (size_t i = OLD; i <= OLD + 1; i++)
         ck_assert(core_is_banned(c.peers[i].core, c.peers[i].node));
     ck_assert_int_eq(put(1, CORE_DELETE, DRIVER, ""), ERROR_NONE);
-    (void)cluster_agree(&c, 30000);
+    cluster_agree(&c, 30000);
     for (size_t i = OLD; i <= OLD + 1; i++)
         ck_assert(!core_is_banned(c.peers[i].core, c.peers[i].node));
 }
@@ -224,7 +224,7 @@ START_TEST(a_node_without_a_majority_stops_nobody)
     for (size_t i = 1; i < OLD; i++)
         ck_assert(!core_is_banned(c.peers[i].core, c.peers[i].node));
     ck_assert_int_eq(put(0, CORE_DELETE, DRIVER, ""), ERROR_NONE);
-    (void)cluster_agree(&c, 30000);
+    cluster_agree(&c, 30000);
 }
 END_TEST
 
@@ -232,7 +232,7 @@ END_TEST
 START_TEST(outdated_voters_make_no_majority)
 {
     cluster_start(&c, OLD + 1);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     isolate(0, true);
     ck_assert_int_eq(put(0, CORE_APPLY, DRIVER, "{}"), ERROR_NONE);
     for (size_t i = 1; i < OLD; i++) {
@@ -245,7 +245,7 @@ START_TEST(outdated_voters_make_no_majority)
     for (size_t i = 1; i < OLD; i++)
         ck_assert(!core_is_banned(c.peers[i].core, c.peers[i].node));
     ck_assert_int_eq(put(0, CORE_DELETE, DRIVER, ""), ERROR_NONE);
-    (void)cluster_agree(&c, 30000);
+    cluster_agree(&c, 30000);
 }
 END_TEST
 
@@ -262,11 +262,11 @@ START_TEST(a_setting_that_predates_its_feature_stays_writable)
 {
     put_as_old(PAGE, WITH_AUTH("a"));
     cluster_start(&c, OLD);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     ck_assert_int_eq(put(0, CORE_APPLY, PAGE, WITH_AUTH("b")), ERROR_NONE);
     ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
     restart(OLD, CORE_SCHEMA);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     ck_assert_int_eq(put(0, CORE_APPLY, PAGE, WITH_AUTH("c")), ERROR_NONE);
     ck_assert_uint_eq(core_required_schema(c.peers[0].core), CORE_SCHEMA);
 }

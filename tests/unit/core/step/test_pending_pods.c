@@ -94,7 +94,7 @@ static void setup(void)
         c.peers[i].cordoned = i > 0;
         cluster_start(&c, i);
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 3000);
 }
 
@@ -110,7 +110,7 @@ static void teardown(void)
 
 static void write_body(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     run(15000);
 }
 
@@ -173,7 +173,7 @@ START_TEST(a_pod_that_ends_before_it_is_bound_does_not_run_again)
                  "'other'}," SPEC("") "}");
     put("replicasets.apps/default/w", REPLICASET(""));
     memcpy(uid, stored_pod().uid, sizeof(uid));
-    (void)cluster_write(&c, 0, CORE_DELETE, BLOCKER, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, BLOCKER, "", CORE_ACK_LOCAL, 0);
     for (int i = 0; i < 3000 && !runs(uid); i++)
         cluster_run(&c, 10);
     cluster_run(&c, 10);

@@ -8,6 +8,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -39,7 +40,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 3000);
 }
 
@@ -58,7 +59,7 @@ static void settle(void)
 
 static void write_body(const char *key, struct buf *body)
 {
-    (void)cluster_write(&c, 0, CORE_APPLY, key, buf_text(body), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, buf_text(body), CORE_ACK_LOCAL, 0);
     buf_fini(body);
 }
 
@@ -72,7 +73,7 @@ static void put(const char *key, const char *manifest)
         *at = '"';
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     json_decref(json);
     mem_free(body);
     mem_free(text);
@@ -134,9 +135,8 @@ static void choose_pod(void)
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
         if (assignment->node == c.peers[0].node)
             continue;
-        (void)snprintf(chosen.key, sizeof(chosen.key), "pods/default/%.*s",
-                       (int)assignment->pod_name.size_bytes,
-                       (const char *)assignment->pod_name.data);
+        TEXT_FORMAT(chosen.key, "pods/default/%.*s", (int)assignment->pod_name.size_bytes,
+                    (const char *)assignment->pod_name.data);
         memcpy(chosen.as_owner.uid, assignment->pod_uid, 16);
         chosen.peer = assignment->node - c.peers[0].node;
         ck_assert(core_pod_mirror(c.peers[0].core, assignment, &chosen.mirror));
@@ -226,9 +226,9 @@ END_TEST
 static void set_finalizers(json_t *finalizers)
 {
     json_auto_t *pod = model_body_parse(get(chosen.key).body);
-    (void)json_object_set_new(json_object_get(pod, "metadata"), "finalizers", finalizers);
+    json_object_set_new(json_object_get(pod, "metadata"), "finalizers", finalizers);
     char *text = json_dumps(pod, JSON_COMPACT | JSON_SORT_KEYS);
-    (void)cluster_write(&c, 0, CORE_APPLY, chosen.key, text, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, chosen.key, text, CORE_ACK_LOCAL, 0);
     free(text);
     settle();
 }
@@ -323,7 +323,7 @@ START_TEST(a_released_pod_keeps_running_and_is_replaced)
     put(workloads[_i].key, workloads[_i].manifest);
     choose_pod();
     json_t *pod = model_body_parse((struct bytes){chosen.mirror.data, chosen.mirror.size_bytes});
-    (void)json_object_del(json_object_get(pod, "metadata"), "labels");
+    json_object_del(json_object_get(pod, "metadata"), "labels");
     struct bytes after = {.data = NULL};
     char *text = model_dump_generated(pod, &after.size_bytes);
     after.data = (const uint8_t *)text;
@@ -356,7 +356,7 @@ START_TEST(a_replica_set_adopts_and_releases_a_pod)
     EXPECT_PODS(2, 2);
     expect_ready(SET, 2);
     json_t *pod = model_body_parse(get("pods/default/p").body);
-    (void)json_object_set_new(field_at(pod, "metadata.labels"), "app", json_string("other"));
+    json_object_set_new(field_at(pod, "metadata.labels"), "app", json_string("other"));
     char *text = json_dumps(pod, JSON_COMPACT | JSON_SORT_KEYS);
     buf_append_text(&body, text);
     write_body("pods/default/p", &body);
@@ -451,9 +451,9 @@ START_TEST(a_node_that_missed_the_orphaning_spares_the_workloads_dependents)
     char key[64], manifest[128];
     put(DEPLOYMENT, APPS("Deployment", 0, "a:1"));
     for (int i = 0; i < 9; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%d", i);
-        (void)snprintf(manifest, sizeof(manifest),
-                       "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'c%d'}}", i);
+        TEXT_FORMAT(key, "configmaps/default/c%d", i);
+        TEXT_FORMAT(manifest, "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'c%d'}}",
+                    i);
         put(key, manifest);
         add_owner(key, DEPLOYMENT, get(DEPLOYMENT).uid);
     }
@@ -467,7 +467,7 @@ START_TEST(a_node_that_missed_the_orphaning_spares_the_workloads_dependents)
     cluster_cut(&c, 2, 1, false);
     settle();
     for (int i = 0; i < 9; i++) {
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%d", i);
+        TEXT_FORMAT(key, "configmaps/default/c%d", i);
         ck_assert(cluster_has(&c, 0, key));
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/problems.h"
 
@@ -14,7 +15,7 @@ static void setup(void)
     cluster_init(&cluster, 3, 1000);
     for (size_t i = 0; i < 3; i++)
         cluster_start(&cluster, i);
-    (void)cluster_agree(&cluster, 10000);
+    cluster_agree(&cluster, 10000);
 }
 
 static void teardown(void)
@@ -73,7 +74,7 @@ START_TEST(errors_are_published_when_there_are_too_many_problems)
     char message[2 * WIRE_PROBLEM_MESSAGE_BYTES_MAX] = "";
     memset(message, 'x', sizeof(message) - 1);
     for (size_t i = 0; i < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
-        (void)snprintf(reasons[i], sizeof(reasons[i]), "Warning%zu", i);
+        TEXT_FORMAT(reasons[i], "Warning%zu", i);
         (void)set_problem(reasons[i], PROBLEM_WARNING, message);
     }
     (void)set_problem("Error", PROBLEM_ERROR, message);

@@ -7,6 +7,7 @@
 
 #include "../existing_object.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
 
@@ -18,13 +19,13 @@ static struct cluster c;
 
 static void put(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
 }
 
 static void erase(const char *key)
 {
-    (void)cluster_write(&c, 1, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 15000);
 }
 
@@ -61,7 +62,7 @@ static void setup(void)
     c.peers[NODES].cordoned = true;
     for (size_t i = 0; i < NODES; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -77,10 +78,10 @@ static void blame_version(const char *key, struct wire_version version)
     if (peer->core != NULL)
         cluster_kill(&c, NODES);
     peer->culprit = (struct trail_subject){.hlc = version.hlc, .node = version.node};
-    (void)snprintf(peer->culprit.key, sizeof(peer->culprit.key), "%s", key);
+    TEXT_COPY(peer->culprit.key, key);
     cluster_start(&c, NODES);
     cluster_run(&c, 1000);
-    (void)cluster_agree(&c, 20000);
+    cluster_agree(&c, 20000);
 }
 
 static void blame(const char *key)
@@ -119,7 +120,6 @@ struct records {
 static bool note_record(void *context, const struct core_quarantine *quarantine, bool is_current)
 {
     struct records *records = context;
-    (void)is_current;
     records->count++;
     memcpy(records->last_key, quarantine->record_key, sizeof(records->last_key));
     return true;

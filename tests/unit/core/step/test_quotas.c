@@ -23,7 +23,7 @@ static void setup(void)
     cluster_init(&c, PEERS, 1000);
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
 }
 
 static void teardown(void)
@@ -36,7 +36,7 @@ static void start_write(bool charges_quota)
 {
     char key[64];
     do
-        (void)snprintf(key, sizeof(key), "configmaps/default/c%d", (int)++c.requests);
+        snprintf(key, sizeof(key), "configmaps/default/c%d", (int)++c.requests);
     while (core_coordinator(c.peers[0].core, key) == c.peers[0].node);
     cluster_step(&c, 0,
                  &(struct event){.kind = EVENT_REQUEST,
@@ -76,7 +76,7 @@ START_TEST(an_implicit_object_counts_once)
     const struct bytes body = bytes_of_string(CONFIG);
     struct buf rejection = BUF_INIT;
     ck_assert(!core_has_quota(core, "default"));
-    (void)cluster_write(&c, 0, CORE_APPLY, "resourcequotas/default/q", QUOTA, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, "resourcequotas/default/q", QUOTA, CORE_ACK_LOCAL, 0);
     ck_assert(core_has_quota(core, "default"));
     ck_assert(core_quota_check(core, NULL, "configmaps/default/a", body, &rejection));
     ck_assert(!core_quota_check(core, implicit, "configmaps/default/root", body, &rejection));

@@ -13,7 +13,7 @@ static void begin(void)
     cluster_init(&c, PEERS_MAX, 1000);
     for (size_t i = 0; i < PEERS_MAX; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 5000);
+    cluster_agree(&c, 5000);
     cluster_run(&c, 12000);
     for (size_t i = 0; i < PEERS_MAX; i++)
         c.peers[i].datagram_bytes = 0;
@@ -28,7 +28,7 @@ static void expect_write_everywhere(uint64_t within_ms)
 {
     char body[BODY_BYTES + 1] = "{}";
     memset(body + 2, ' ', BODY_BYTES - 2);
-    (void)cluster_write(&c, 0, CORE_APPLY, KEY, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, KEY, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, within_ms);
     for (size_t i = 0; i < PEERS_MAX; i++)
         ck_assert_msg(cluster_has(&c, i, KEY), "peer %zu lacks the write", i);

@@ -28,7 +28,7 @@ static void put(size_t peer, const char *key, json_t *json)
     size_t size_bytes = 0;
     ck_assert_ptr_nonnull(json);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10);
     mem_free(body);
     json_decref(json);
@@ -87,7 +87,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
     put_config(0, SETTINGS, "AAAA");
     put_config(0, SECRET, "AAAA");
@@ -108,7 +108,7 @@ START_TEST(a_secret_that_is_encrypted_again_has_not_changed)
     json_auto_t *json = json_loadb((const char *)secret.body.data, secret.body.size_bytes, 0, NULL);
     model_reseal_mark(json, (struct model_reseal){secret.version.hlc, secret.version.node});
     model_json_write_sorted(json, &body);
-    (void)cluster_write(&c, 1, CORE_REPLACE, SECRET, buf_text(&body), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_REPLACE, SECRET, buf_text(&body), CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     ck_assert_uint_eq(get(0, SECRET).version.node, c.peers[1].node);
     ck_assert_uint_eq(restarted_for(0), 0);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "../existing_object.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/object/finalizers.h"
 
@@ -19,7 +20,7 @@ static void setup(void)
     namespace_name = "default";
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 
@@ -30,20 +31,20 @@ static void teardown(void)
 
 static void put(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
 /* Creates a claim on a storage server if `remote` is set, and on a node's disk otherwise. */
 static void put_claim(const char *name, bool remote)
 {
     char key[128], body[512];
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/%s/%s", namespace_name, name);
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
-                   "\"name\":\"%s\",\"namespace\":\"%s\"},\"spec\":{\"accessModes\":["
-                   "\"ReadWriteMany\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}},"
-                   "\"storageClassName\":\"shared\"}}",
-                   name, namespace_name);
+    TEXT_FORMAT(key, "persistentvolumeclaims/%s/%s", namespace_name, name);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                "\"name\":\"%s\",\"namespace\":\"%s\"},\"spec\":{\"accessModes\":["
+                "\"ReadWriteMany\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}},"
+                "\"storageClassName\":\"shared\"}}",
+                name, namespace_name);
     if (remote)
         put("persistentvolumes//files",
             "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"files\"}"
@@ -56,13 +57,13 @@ static void put_claim(const char *name, bool remote)
 static void put_workload(const char *kind, const char *key, const char *rest)
 {
     char body[1024];
-    (void)snprintf(body, sizeof(body),
-                   "{\"apiVersion\":\"apps/v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"w\","
-                   "\"namespace\":\"%s\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
-                   "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
-                   "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{"
-                   "\"name\":\"data\",\"persistentVolumeClaim\":{\"claimName\":\"data-w-0\"}}]}}}}",
-                   kind, namespace_name, rest);
+    TEXT_FORMAT(body,
+                "{\"apiVersion\":\"apps/v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"w\","
+                "\"namespace\":\"%s\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
+                "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
+                "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{"
+                "\"name\":\"data\",\"persistentVolumeClaim\":{\"claimName\":\"data-w-0\"}}]}}}}",
+                kind, namespace_name, rest);
     put(key, body);
 }
 
@@ -113,13 +114,13 @@ START_TEST(a_used_volume_stays_in_its_namespace)
     put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":1,");
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_pods(), 1);
-    (void)cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/w", "", CORE_ACK_LOCAL, 0);
-    (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/data-w-0", "",
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/w", "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/data-w-0", "", CORE_ACK_LOCAL,
+                  0);
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_pods(), 0);
     namespace_name = same ? "default" : "other";
-    (void)snprintf(key, sizeof(key), "deployments.apps/%s/w", namespace_name);
+    TEXT_FORMAT(key, "deployments.apps/%s/w", namespace_name);
     put_claim("data-w-0", false);
     put_workload("Deployment", key, "\"replicas\":1,");
     cluster_run(&c, 8000);
@@ -151,7 +152,7 @@ START_TEST(a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other)
     put_claim("data-w-0", _i == 1);
     put_workload("Deployment", key, "\"replicas\":1,");
     cluster_run(&c, 8000);
-    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     put_workload("Deployment", key, "\"replicas\":2,");
     cluster_run(&c, 20000);
@@ -177,7 +178,7 @@ START_TEST(a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it)
              "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}]}}");
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_pods(), 1);
-    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     for (size_t i = 0; i < PEERS; i++) {
         struct store_object claim = existing_object(c.peers[i].core, CLAIM);
@@ -190,8 +191,8 @@ END_TEST
 static void put_version(int version, const char *claim)
 {
     char body[1024];
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\","
         "\"namespace\":\"default\"},\"spec\":{\"replicas\":1,\"selector\":{\"matchLabels\":{"
         "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{"
@@ -211,11 +212,11 @@ START_TEST(a_claim_is_kept_for_a_pod_whose_template_has_left_the_history)
         put_version(version, "other");
         cluster_run(&c, 100);
     }
-    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     ck_assert(peers_with_pods() == 1 && pods_started() == 1);
     ck_assert_uint_eq(peers_with_claim(), PEERS);
-    (void)cluster_write(&c, 0, CORE_DELETE, "statefulsets.apps/default/w", "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE, "statefulsets.apps/default/w", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_claim(), 0);
 }
@@ -227,7 +228,7 @@ START_TEST(an_isolated_node_does_not_release_a_claim)
     put_claim("data-w-0", false);
     put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":1,");
     cluster_run(&c, 8000);
-    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     while (c.peers[isolated].pods_started > 0)
         isolated++;

@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -39,22 +40,22 @@ __attribute__((format(printf, 2, 3))) static void put(const char *key, const cha
     struct error error = ERROR_INIT;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
         *quote = '"';
     json_auto_t *json = json_loads(text, 0, NULL);
     ck_assert_msg(json != NULL && model_canonicalize(json, &body, &size_bytes, &error) == 0,
                   "%s: %s", text, error.message);
-    (void)snprintf(text, sizeof(text), "%.*s", (int)size_bytes, body);
+    TEXT_FORMAT(text, "%.*s", (int)size_bytes, body);
     mem_free(body);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
 }
 
 static const char *key_of(const char *prefix, const char *name)
 {
     static char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "%s/%s", prefix, name);
+    TEXT_FORMAT(key, "%s/%s", prefix, name);
     return key;
 }
 
@@ -132,7 +133,7 @@ static void setup(void)
     c.pods_run = c.has_hostname_labels = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     put_class("now", "'provisioner':'a'");
     put_class("later", "'provisioner':'a','volumeBindingMode':'WaitForFirstConsumer'");
     put_class("static", "'provisioner':'kubernetes.io/no-provisioner'");
@@ -186,9 +187,9 @@ START_TEST(a_volume_goes_to_one_claim_and_then_to_the_next)
     cluster_run(&c, 1000);
     const bool is_first = reserved("a")[0] != '\0';
     ck_assert_str_eq(reserved("b"), is_first ? "" : "disk");
-    (void)cluster_write(&c, 0, CORE_DELETE,
-                        key_of("persistentvolumeclaims/default", is_first ? "a" : "b"), "",
-                        CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_DELETE,
+                  key_of("persistentvolumeclaims/default", is_first ? "a" : "b"), "",
+                  CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     ck_assert_str_eq(reserved(is_first ? "b" : "a"), "disk");
 }
@@ -234,7 +235,7 @@ START_TEST(a_reservation_lapses_when_its_volume_is_reassigned)
     cluster_run(&c, 2000);
     ck_assert_str_eq(reserved("a"), "disk");
     if (reassignments[_i].is_recreated)
-        (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumes//disk", "", CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 0, CORE_DELETE, "persistentvolumes//disk", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
     put_volume("disk", "1Gi", reassignments[_i].volume);
     run_pods(1, "a", "");
@@ -266,7 +267,7 @@ START_TEST(a_claim_does_not_change_the_volume_of_another_claim)
     cluster_run(&c, 2000);
     json_auto_t *before = read_volume(reserved("a"));
     json_t *claim_ref = json_deep_copy(field_at(before, "spec.claimRef"));
-    (void)json_object_set_new(claim_ref, _i == 0 ? "namespace" : "name", json_string("other"));
+    json_object_set_new(claim_ref, _i == 0 ? "namespace" : "name", json_string("other"));
     edit_volume(reserved("a"), "claimRef", claim_ref);
     put_claim("a", "3Gi", ONCE NOW);
     run_pods(1, "a", "");
@@ -284,8 +285,8 @@ START_TEST(the_first_pod_chooses_the_node_of_its_reserved_volumes)
     put_claim("b", "1Gi", ONCE);
     cluster_run(&c, 2000);
     put_volume("better", "1Gi", ONCE);
-    (void)snprintf(node, sizeof(node), "p%d", _i);
-    (void)snprintf(selector, sizeof(selector), "'nodeSelector':{" HOSTNAME ":'%s'},", node);
+    TEXT_FORMAT(node, "p%d", _i);
+    TEXT_FORMAT(selector, "'nodeSelector':{" HOSTNAME ":'%s'},", node);
     run_pods(1, "b", selector);
     ck_assert_uint_eq(peers_with_pods(), 1U << _i);
     json_auto_t *own = read_volume(reserved("a")), *better = read_volume("better");
@@ -341,9 +342,8 @@ START_TEST(an_unused_volume_grows_and_is_deleted_with_its_claim)
     cluster_run(&c, 2000);
     json_auto_t *volume = read_volume(reserved("a"));
     ck_assert_str_eq(field_text(volume, "spec.capacity.storage"), "3Gi");
-    (void)snprintf(key, sizeof(key), "persistentvolumes//%s", reserved("a"));
-    (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/a", "", CORE_ACK_LOCAL,
-                        0);
+    TEXT_FORMAT(key, "persistentvolumes//%s", reserved("a"));
+    cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/a", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     ck_assert(!cluster_has(&c, 1, key));
 }
@@ -432,12 +432,11 @@ static void run_members(char first, const char *annotations)
     cluster_run(&c, 500);
     for (char letter = first; letter <= 'f'; letter++) {
         char fields[256];
-        (void)snprintf(
-            fields, sizeof(fields),
-            "'affinity':{'nodeAffinity':{'preferredDuringSchedulingIgnoredDuringExecution'"
-            ":[{'weight':100,'preference':{'matchExpressions':[{'key':" HOSTNAME
-            ",'operator':'In','values':['p%d']}]}}]}},",
-            letter % PEERS);
+        TEXT_FORMAT(fields,
+                    "'affinity':{'nodeAffinity':{'preferredDuringSchedulingIgnoredDuringExecution'"
+                    ":[{'weight':100,'preference':{'matchExpressions':[{'key':" HOSTNAME
+                    ",'operator':'In','values':['p%d']}]}}]}},",
+                    letter % PEERS);
         put_user(letter, fields);
     }
     cluster_run(&c, 8000);
@@ -462,7 +461,7 @@ END_TEST
 START_TEST(new_volumes_join_the_one_that_has_data)
 {
     char fields[80];
-    (void)snprintf(fields, sizeof(fields), "'nodeSelector':{" HOSTNAME ":'p%d'},", _i);
+    TEXT_FORMAT(fields, "'nodeSelector':{" HOSTNAME ":'p%d'},", _i);
     put_member('z', "");
     cluster_run(&c, 500);
     put_user('z', fields);
@@ -478,8 +477,7 @@ START_TEST(a_group_waits_for_its_first_claim_and_follows_its_selected_node)
     char annotations[160];
     run_members('b', GROUP);
     ck_assert_uint_eq(running_count(), 0);
-    (void)snprintf(annotations, sizeof(annotations),
-                   GROUP ",'volume.kubernetes.io/selected-node':'p%d'", _i);
+    TEXT_FORMAT(annotations, GROUP ",'volume.kubernetes.io/selected-node':'p%d'", _i);
     put_member('a', annotations);
     cluster_run(&c, 25000); /* The node declines an offer that arrives before the PVC. */
     ck_assert_uint_eq(running_count(), 5);

@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
@@ -35,7 +36,7 @@ static void submit(size_t peer, int number, bool undo, int padding_bytes)
     ck_assert_ptr_nonnull(json);
     model_annotate(json, MODEL_ANNOTATION_APPLIED, json_sprintf("{%*s}", padding_bytes, ""));
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, peer, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
     mem_free(body);
     json_decref(json);
 }
@@ -52,7 +53,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
     put(1, true);
     cluster_run(&c, 5000);
@@ -183,17 +184,17 @@ static void apply(int replicas, const char *container, const char *pod)
     struct error error = ERROR_INIT;
     char text[1024], *body = NULL;
     size_t size_bytes = 0;
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'web'},'spec':{"
-                   "'replicas':%d,'strategy':{'rollingUpdate':{'maxSurge':3,'maxUnavailable':2}},"
-                   "'selector':{'matchLabels':{'app':'web'}},'template':{'metadata':{'labels':{"
-                   "'app':'web'}},'spec':{%s'containers':[{'name':'web',%s}]}}}}",
-                   replicas, pod, container);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'web'},'spec':{"
+                "'replicas':%d,'strategy':{'rollingUpdate':{'maxSurge':3,'maxUnavailable':2}},"
+                "'selector':{'matchLabels':{'app':'web'}},'template':{'metadata':{'labels':{"
+                "'app':'web'}},'spec':{%s'containers':[{'name':'web',%s}]}}}}",
+                replicas, pod, container);
     for (char *at = text; (at = strchr(at, '\'')) != NULL;)
         *at = '"';
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     mem_free(body);
     json_decref(json);

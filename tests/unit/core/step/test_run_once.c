@@ -7,6 +7,7 @@
 
 #include "../existing_object.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
@@ -28,7 +29,7 @@ static void start(size_t count, bool cordoned)
         c.peers[i].cordoned = cordoned;
         cluster_start(&c, i);
     }
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 20000);
 }
 
@@ -43,10 +44,9 @@ static void apply(size_t peer, const char *key, const char *format, const char *
     struct model_objects objects;
     struct model_issues issues;
     const char *hole = strchr(format, '$');
-    (void)snprintf(text, sizeof(text), "%.*s%s%s", (int)(hole - format), format, argument,
-                   hole + 1);
+    TEXT_FORMAT(text, "%.*s%s%s", (int)(hole - format), format, argument, hole + 1);
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, peer, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
     model_objects_fini(&objects);
     model_issues_fini(&issues);
     cluster_run(&c, 3000);
@@ -111,9 +111,8 @@ static void leave(size_t peer)
 static void ban(size_t at, size_t peer)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016llx",
-                   (unsigned long long)c.peers[peer].node);
-    (void)cluster_write(&c, at, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
+    TEXT_FORMAT(key, CORE_BAN_PREFIX "%016llx", (unsigned long long)c.peers[peer].node);
+    cluster_write(&c, at, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
 }
 
@@ -300,16 +299,14 @@ static void write_permit(size_t peer, int step, size_t holder)
     char uid[MODEL_UID_TEXT_BYTES], key[128], node[17];
     struct store_object pod = existing_object(c.peers[peer].core, POD);
     ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
-    (void)snprintf(key, sizeof(key), "jobprogresses.shoal.dev/default/p.%s",
-                   model_uid_format(pod.uid, uid));
-    (void)snprintf(node, sizeof(node), "%016llx", (unsigned long long)c.peers[holder].node);
+    TEXT_FORMAT(key, "jobprogresses.shoal.dev/default/p.%s", model_uid_format(pod.uid, uid));
+    TEXT_FORMAT(node, "%016llx", (unsigned long long)c.peers[holder].node);
     struct store_object permit = existing_object(c.peers[peer].core, key);
     json_t *json = json_loadb((const char *)permit.body.data, permit.body.size_bytes, 0, NULL);
-    (void)json_object_update_new(json,
-                                 json_pack("{s:i, s:s, s:I}", "step", step, "holder", node,
+    json_object_update_new(json, json_pack("{s:i, s:s, s:I}", "step", step, "holder", node,
                                            "incarnation", (json_int_t)self.record->generation));
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     free(body);
     json_decref(json);
     cluster_run(&c, 3000);
@@ -530,10 +527,9 @@ START_TEST(a_resized_job_runs_its_indexes_without_a_failure)
     char fields[100];
     start(3, false);
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        (void)snprintf(
-            fields, sizeof(fields),
-            "backoffLimit: %d, completionMode: Indexed, completions: %d, parallelism: %d", _i,
-            steps[i].size, steps[i].size);
+        TEXT_FORMAT(fields,
+                    "backoffLimit: %d, completionMode: Indexed, completions: %d, parallelism: %d",
+                    _i, steps[i].size, steps[i].size);
         apply_job(i, fields);
         EXPECT_JOB(2, "", 0, (unsigned)steps[i].starts);
         ck_assert_uint_eq(c.peers[0].pods_stopped + c.peers[1].pods_stopped +
@@ -591,7 +587,6 @@ END_TEST
 static json_t *render_phase(void *context, const struct wire_assignment *state,
                             const char *node_name)
 {
-    (void)node_name;
     *(enum wire_pod_phase *)context = state->phase;
     return NULL;
 }
@@ -648,7 +643,7 @@ START_TEST(a_deleted_pod_fails_when_its_node_is_lost)
 {
     const size_t peer = run_pod(_i == 0 ? "Always" : "Never"), other = (peer + 1) % 3;
     cluster_kill(&c, peer);
-    (void)cluster_write(&c, other, CORE_DELETE, POD, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, other, CORE_DELETE, POD, "", CORE_ACK_LOCAL, 0);
     expect_phase(other, WIRE_POD_PHASE_RUNNING);
     cluster_run(&c, 40000);
     expect_phase(other, WIRE_POD_PHASE_FAILED);

@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -38,7 +39,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 40000); /* No node is new any longer, so no pod is rebalanced. */
 }
 
@@ -56,11 +57,11 @@ static char *body_of(int replicas)
     char text[512];
     struct model_objects objects;
     struct model_issues issues;
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: %s, metadata: {name: w}, spec: {replicas: %d, selector: %s, "
-                   "template: {metadata: {labels: {a: b}, annotations: {%s}}, spec: {containers: "
-                   "[{name: c, image: '%s'}]}}}}",
-                   kind->type, replicas, kind->selector, template_annotations, image);
+    TEXT_FORMAT(text,
+                "{apiVersion: %s, metadata: {name: w}, spec: {replicas: %d, selector: %s, "
+                "template: {metadata: {labels: {a: b}, annotations: {%s}}, spec: {containers: "
+                "[{name: c, image: '%s'}]}}}}",
+                kind->type, replicas, kind->selector, template_annotations, image);
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
     char *body = mem_strdup(objects.items[0].canonical);
     model_objects_fini(&objects);
@@ -71,7 +72,7 @@ static char *body_of(int replicas)
 static void scale_at(size_t peer, int replicas, uint64_t run_ms)
 {
     char *body = body_of(replicas);
-    (void)cluster_write(&c, peer, CORE_APPLY, kind->key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_APPLY, kind->key, body, CORE_ACK_LOCAL, 0);
     mem_free(body);
     cluster_run(&c, run_ms);
 }
@@ -120,14 +121,14 @@ static void set_cost(uint32_t slot, const char *cost)
     const struct wire_assignment *pod = core_assignment_of_pod(c.peers[0].core, pod_in(slot).uid);
     struct buf mirror = BUF_INIT;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "pods/default/%.*s", (int)pod->pod_name.size_bytes,
-                   (const char *)pod->pod_name.data);
+    TEXT_FORMAT(key, "pods/default/%.*s", (int)pod->pod_name.size_bytes,
+                (const char *)pod->pod_name.data);
     ck_assert(core_pod_mirror(c.peers[0].core, pod, &mirror));
     json_t *json = model_body_parse((struct bytes){mirror.data, mirror.size_bytes});
-    (void)json_object_set_new(json_object_get(json, "metadata"), "annotations",
-                              json_pack("{s:s}", COST, cost));
+    json_object_set_new(json_object_get(json, "metadata"), "annotations",
+                        json_pack("{s:s}", COST, cost));
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 100);
     free(body);
     json_decref(json);
@@ -253,16 +254,14 @@ END_TEST
 START_TEST(an_autoscaler_keeps_ready_pods_also_when_it_is_deleted)
 {
     scale(1);
-    (void)cluster_write(&c, 1, CORE_APPLY, DECISION, "{\"spec\":{\"replicas\":3}}", CORE_ACK_LOCAL,
-                        0);
+    cluster_write(&c, 1, CORE_APPLY, DECISION, "{\"spec\":{\"replicas\":3}}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     set_ready(0, false);
-    (void)cluster_write(&c, 1, CORE_APPLY, DECISION, "{\"spec\":{\"replicas\":2}}", CORE_ACK_LOCAL,
-                        0);
+    cluster_write(&c, 1, CORE_APPLY, DECISION, "{\"spec\":{\"replicas\":2}}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 500);
     EXPECT("12", 3);
     set_ready(1, false);
-    (void)cluster_write(&c, 2, CORE_DELETE, DECISION, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 2, CORE_DELETE, DECISION, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 8000);
     EXPECT("2", 3);
 }
@@ -293,13 +292,13 @@ START_TEST(adopted_pods_are_ranked_with_the_others)
         char key[32], text[160];
         struct model_objects objects;
         struct model_issues issues;
-        (void)snprintf(key, sizeof(key), "pods/default/p%d", i);
-        (void)snprintf(text, sizeof(text),
-                       "{apiVersion: v1, kind: Pod, metadata: {name: p%d, labels: {a: b}}, spec: "
-                       "{containers: [{name: c, image: i}]}}",
-                       i);
+        TEXT_FORMAT(key, "pods/default/p%d", i);
+        TEXT_FORMAT(text,
+                    "{apiVersion: v1, kind: Pod, metadata: {name: p%d, labels: {a: b}}, spec: "
+                    "{containers: [{name: c, image: i}]}}",
+                    i);
         ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-        (void)cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
         model_objects_fini(&objects);
         model_issues_fini(&issues);
     }

@@ -6,6 +6,7 @@
 
 #include "../existing_object.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
@@ -41,7 +42,7 @@ static void put(const char *key, char *text)
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_ptr_nonnull(json);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
     mem_free(body);
     json_decref(json);
@@ -50,24 +51,24 @@ static void put(const char *key, char *text)
 static void put_autoscaler(int least, int window_seconds, const char *metrics)
 {
     char text[1000];
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
-                   "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
-                   "'Deployment','name':'web'},'minReplicas':%d,'maxReplicas':8,'metrics':[%s],"
-                   "'behavior':{'scaleDown':{'stabilizationWindowSeconds':%d}}}}",
-                   least, metrics, window_seconds);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                "'Deployment','name':'web'},'minReplicas':%d,'maxReplicas':8,'metrics':[%s],"
+                "'behavior':{'scaleDown':{'stabilizationWindowSeconds':%d}}}}",
+                least, metrics, window_seconds);
     put(AUTOSCALER, text);
 }
 
 static void put_deployment_with(int replicas, const char *strategy)
 {
     char text[500];
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'web'},'spec':{"
-                   "'strategy':{'type':'%s'},"
-                   "'replicas':%d,'selector':{'matchLabels':{'app':'web'}},'template':{'metadata':{"
-                   "'labels':{'app':'web'}},'spec':{'containers':[{'name':'web','image':'w'}]}}}}",
-                   strategy, replicas);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'web'},'spec':{"
+                "'strategy':{'type':'%s'},"
+                "'replicas':%d,'selector':{'matchLabels':{'app':'web'}},'template':{'metadata':{"
+                "'labels':{'app':'web'}},'spec':{'containers':[{'name':'web','image':'w'}]}}}}",
+                strategy, replicas);
     put(DEPLOYMENT, text);
 }
 
@@ -181,7 +182,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < NODES; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
     put_deployment(1);
     put(SERVICE, service);
@@ -208,7 +209,7 @@ START_TEST(any_node_wakes_the_pod_where_it_last_ran)
         cluster_run(&c, 1000);
         ck_assert_uint_eq(pods_count(), 1);
         cluster_start(&c, warm);
-        (void)cluster_agree(&c, 60000);
+        cluster_agree(&c, 60000);
     }
 }
 END_TEST
@@ -234,7 +235,6 @@ END_TEST
 static void count_scrape(void *context, const uint8_t pod_uid[static 16],
                          const struct kube_metric_identifier *identifier, uint64_t hash)
 {
-    (void)pod_uid, (void)identifier, (void)hash;
     (*(size_t *)context)++;
 }
 
@@ -246,14 +246,14 @@ static size_t add_gauge_autoscaler(int number, int gauge, int labels_count)
     size_t count = 0;
     for (int i = 0; i < labels_count; i++)
         buf_printf(&labels, "%s'label%d':'value'", i > 0 ? "," : "", i);
-    (void)snprintf(key, sizeof(key), AUTOSCALER "%d", number);
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
-                   "'name':'web%d'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
-                   "'Deployment','name':'web'},'maxReplicas':1,'metrics':[{'type':'Pods','pods':{"
-                   "'metric':{'name':'g%d','selector':{'matchLabels':{%s}}},'target':{'type':"
-                   "'AverageValue','averageValue':'5'}}}]}}",
-                   number, gauge, buf_text(&labels));
+    TEXT_FORMAT(key, AUTOSCALER "%d", number);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                "'name':'web%d'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                "'Deployment','name':'web'},'maxReplicas':1,'metrics':[{'type':'Pods','pods':{"
+                "'metric':{'name':'g%d','selector':{'matchLabels':{%s}}},'target':{'type':"
+                "'AverageValue','averageValue':'5'}}}]}}",
+                number, gauge, buf_text(&labels));
     put(key, text);
     buf_fini(&labels);
     core_each_scrape(c.peers[node_with_pod()].core, count_scrape, &count);
@@ -326,7 +326,7 @@ START_TEST(a_decision_from_an_idle_side_is_undone)
     isolate(lone, true);
     run(9);
     isolate(lone, false);
-    (void)cluster_agree(&c, 60000);
+    cluster_agree(&c, 60000);
     report_requests((lone + 1) % NODES, true);
     run(1);
     ck_assert_uint_eq(pods_count(), 1);
@@ -414,7 +414,7 @@ START_TEST(a_deployment_that_loses_its_autoscaler_runs_again)
     if (_i == 0)
         put(AUTOSCALER, other);
     else
-        (void)cluster_write(&c, 0, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
+        cluster_write(&c, 0, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
     run(1);
     ck_assert_uint_eq(pods_count(), 1);
 }
@@ -498,7 +498,6 @@ static void keep_service(void *context, const struct service *service, const uin
                          const char *target_key)
 {
     const struct service **found = context;
-    (void)counted_uid;
     ck_assert_str_eq(target_key, DEPLOYMENT);
     ck_assert_ptr_null(*found);
     *found = service;
@@ -553,10 +552,10 @@ static const struct {
 START_TEST(a_client_that_policies_deny_wakes_nothing)
 {
     char text[500];
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'networking.k8s.io/v1','kind':'NetworkPolicy','metadata':{'name':"
-                   "'p'},'spec':{'podSelector':{'matchLabels':{'app':'%s'}},'ingress':[%s]}}",
-                   waking_policies[_i].app, waking_policies[_i].rules);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'networking.k8s.io/v1','kind':'NetworkPolicy','metadata':{'name':"
+                "'p'},'spec':{'podSelector':{'matchLabels':{'app':'%s'}},'ingress':[%s]}}",
+                waking_policies[_i].app, waking_policies[_i].rules);
     put("networkpolicies.networking.k8s.io/default/p", text);
     const struct waking_connection connection = {on_demand_service(), 0, DEPLOYMENT, 0xc0000207,
                                                  0xc6336401};

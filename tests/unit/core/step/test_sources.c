@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "shoal/autoscaling.h"
 #include "shoal/sources.h"
@@ -16,7 +17,7 @@ static struct cluster c;
 
 static void write_object(size_t peer, enum core_verb verb, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, verb, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, verb, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
 }
 
@@ -26,7 +27,7 @@ static void setup(void)
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     write_object(0, CORE_APPLY, "namespaces//shop", NAMESPACE);
 }
 
@@ -53,9 +54,9 @@ static struct model_source_copy publish(size_t peer, enum model_copy_state state
 static void deploy_image(int number, int replicas, const char *image)
 {
     char key[64], body[1024];
-    (void)snprintf(key, sizeof(key), "deployments.apps/shop/w%d", number);
-    (void)snprintf(
-        body, sizeof(body),
+    TEXT_FORMAT(key, "deployments.apps/shop/w%d", number);
+    TEXT_FORMAT(
+        body,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w%d\","
         "\"namespace\":\"shop\"},\"spec\":{\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":"
         "\"w\"}},\"strategy\":{\"type\":\"Recreate\"},"
@@ -129,7 +130,6 @@ END_TEST
 static void count_verdict(void *context, const struct model_source_copy *copy,
                           enum core_copy_verdict verdict)
 {
-    (void)copy;
     ((int *)context)[verdict]++;
 }
 

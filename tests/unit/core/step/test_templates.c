@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
@@ -38,11 +39,11 @@ static uint64_t apply(size_t peer, int image)
     struct model_issues issues;
     struct model_workload spec;
     struct error error = ERROR_INIT;
-    (void)snprintf(text, sizeof(text),
-                   "{apiVersion: apps/v1, kind: %s, metadata: {name: w, labels: {write: w%d}}, "
-                   "spec: {%s, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: "
-                   "b}}, spec: {containers: [{name: c, image: 'web:%d'}]}}}}",
-                   kind->name, (int)c.requests, kind->spec, image);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: %s, metadata: {name: w, labels: {write: w%d}}, "
+                "spec: {%s, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: "
+                "b}}, spec: {containers: [{name: c, image: 'web:%d'}]}}}}",
+                kind->name, (int)c.requests, kind->spec, image);
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
     const char *body = objects.items[0].canonical;
     /* The controllers do not run, so consecutive calls are a burst. */
@@ -89,7 +90,7 @@ struct census {
 static size_t pods_with(size_t peer, int image)
 {
     struct census census = {.core = c.peers[peer].core};
-    (void)snprintf(census.text, sizeof(census.text), "web:%d", image);
+    TEXT_FORMAT(census.text, "web:%d", image);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(census.core)) {
         const struct bytes body = core_assignment_body(census.core, assignment);
         ck_assert_uint_gt(body.size_bytes, 0);
@@ -102,14 +103,14 @@ static size_t pods_with(size_t peer, int image)
 static struct census records(size_t peer, const char *part)
 {
     struct census census = {.last.key = ""};
-    (void)snprintf(census.text, sizeof(census.text), "%s", part);
+    TEXT_COPY(census.text, part);
     CORE_OBJECTS_FOREACH (object, c.peers[peer].core, RECORDS) {
         if (strstr(object->key, census.text) != NULL) {
             census.count++;
             census.last = *object;
         }
     }
-    (void)snprintf(census.text, sizeof(census.text), "%s", census.last.key);
+    TEXT_COPY(census.text, census.last.key);
     return census;
 }
 
@@ -117,7 +118,7 @@ static void delete_record(size_t peer, const char *part)
 {
     const struct census found = records(peer, part);
     ck_assert_uint_eq(found.count, 1);
-    (void)cluster_write(&c, peer, CORE_DELETE, found.text, "", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, peer, CORE_DELETE, found.text, "", CORE_ACK_LOCAL, 0);
 }
 
 static uint64_t stable_hash(size_t peer)

@@ -6,6 +6,7 @@
 
 #include "../existing_object.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
@@ -25,10 +26,10 @@ static void put(const char *resource, char name, const char *format)
     for (size_t i = 0; format[i] != '\0'; i++)
         text[i] = (char)(format[i] == '\'' ? '"' : format[i] == '@' ? name : format[i]);
     json_auto_t *json = json_loads(text, 0, NULL);
-    (void)snprintf(key, sizeof(key), "%s/default/%s", resource,
-                   json_string_value(json_object_get(json_object_get(json, "metadata"), "name")));
+    TEXT_FORMAT(key, "%s/default/%s", resource,
+                json_string_value(json_object_get(json_object_get(json, "metadata"), "name")));
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
     mem_free(body);
 }
@@ -36,17 +37,17 @@ static void put(const char *resource, char name, const char *format)
 static void put_server(char name, const char *fields, const char *resource, int version)
 {
     char text[600];
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'v1','kind':'Service','metadata':{'name':'@'},'spec':{"
-                   "'clusterIP':'10.96.1.%d','selector':{'app':'@'},'ports':[{'port':80}]}}",
-                   name);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'v1','kind':'Service','metadata':{'name':'@'},'spec':{"
+                "'clusterIP':'10.96.1.%d','selector':{'app':'@'},'ports':[{'port':80}]}}",
+                name);
     put("services", name, text);
-    (void)snprintf(text, sizeof(text),
-                   "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{%s"
-                   "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
-                   "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:%d','resources':{"
-                   "'limits':{'%s':'1'}}}]}}}}",
-                   fields, version, resource);
+    TEXT_FORMAT(text,
+                "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{%s"
+                "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
+                "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:%d','resources':{"
+                "'limits':{'%s':'1'}}}]}}}}",
+                fields, version, resource);
     put("deployments.apps", name, text);
 }
 
@@ -144,7 +145,6 @@ END_TEST
 static void count_waiting(void *context, const struct service *service, const uint8_t *counted_uid,
                           const char *target_key)
 {
-    (void)target_key;
     ck_assert_str_eq(service->name, "a");
     ck_assert_ptr_null(counted_uid);
     (*(int *)context)++;
@@ -170,7 +170,7 @@ static void start_cluster(bool has_second_gpu)
     c.peers[1].has_gpu = has_second_gpu;
     for (size_t i = 0; i < NODES; i++)
         cluster_start(&c, i);
-    (void)cluster_agree(&c, 10000);
+    cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
 

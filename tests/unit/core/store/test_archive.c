@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "store/archive.h"
 #include "store/limits.h"
@@ -43,7 +44,7 @@ static void churn(struct store *store, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         char key[48];
-        (void)snprintf(key, sizeof(key), "jobs/tenant/%llu", (unsigned long long)now_ms);
+        TEXT_FORMAT(key, "jobs/tenant/%llu", (unsigned long long)now_ms);
         write_body(store, key, "{}");
         write_body(store, key, "");
     }
@@ -267,7 +268,7 @@ START_TEST(a_large_archive_is_copied_in_pages)
     struct store *full = make_store_with(config);
     for (size_t i = 0; i < 1700; i++) {
         char key[16];
-        (void)snprintf(key, sizeof(key), "%zu", i);
+        TEXT_FORMAT(key, "%zu", i);
         write_body(full, key, "{}");
         churn(full, 1);
     }
@@ -308,7 +309,7 @@ START_TEST(ranges_hold_exactly_the_serials_that_were_added)
     }
     for (uint64_t k = 0; k < 64; k++) {
         char key[8];
-        (void)snprintf(key, sizeof(key), "%u", (unsigned)k);
+        TEXT_FORMAT(key, "%u", (unsigned)k);
         struct wire_object object = make_object(key, 1, 2, 0, 1, "{}");
         object.serial_epoch = 5;
         object.serial_number = base + k;
@@ -326,7 +327,7 @@ START_TEST(the_set_aside_gauge_counts_bytes)
     memset(body, 'x', sizeof(body) - 1);
     for (uint64_t k = 0; k < STORE_SET_ASIDE_BYTES_MAX / sizeof(body); k++) {
         char key[8];
-        (void)snprintf(key, sizeof(key), "%u", (unsigned)k);
+        TEXT_FORMAT(key, "%u", (unsigned)k);
         struct wire_object object = make_object(key, 1, 2, 0, 1, body);
         object.serial_epoch = 9;
         object.serial_number = k;
@@ -346,7 +347,7 @@ START_TEST(ranges_and_copies_are_bounded)
     struct store_change change;
     for (uint64_t k = 0; k <= STORE_SET_ASIDE_MAX; k++) {
         char key[8];
-        (void)snprintf(key, sizeof(key), "%u", (unsigned)k);
+        TEXT_FORMAT(key, "%u", (unsigned)k);
         struct wire_object object = make_object(key, 1, 2, 0, 1, "{}");
         object.serial_epoch = 9;
         object.serial_number = k;

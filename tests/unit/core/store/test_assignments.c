@@ -422,8 +422,6 @@ END_TEST
 static bool count_decline(void *context, const struct wire_decline *decline,
                           boot_ms_t until_boot_ms)
 {
-    (void)decline;
-    (void)until_boot_ms;
     ++*(size_t *)context;
     return true;
 }

@@ -44,7 +44,6 @@ static const struct index_hash value_hash = {hash_of_probe, hash_of_item};
 
 static const void *item(const void *context, uint32_t id, union index_space *space)
 {
-    (void)space;
     return (const uint32_t *)context + id;
 }
 
@@ -123,7 +122,6 @@ static size_t comparisons_count;
 
 static int compare_counted(const void *context, const void *probe, uint32_t id)
 {
-    (void)context;
     comparisons_count++;
     return (int)*(const uint32_t *)probe - (int)id;
 }

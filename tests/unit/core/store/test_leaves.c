@@ -5,13 +5,14 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "pair.h"
 
 static void fill(struct store *store, uint32_t objects_count, uint32_t assignments_count)
 {
     for (uint32_t i = 0; i < objects_count; i++) {
         char key[32];
-        (void)snprintf(key, sizeof(key), "deployments.apps/default/w%u", i);
+        TEXT_FORMAT(key, "deployments.apps/default/w%u", i);
         struct wire_object object = make_object(key, 10, 3, 0, 1, "{\"replicas\":3}");
         memcpy(object.uid, &i, sizeof(i));
         put_object(store, &object);

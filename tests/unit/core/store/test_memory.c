@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "store/loops.h"
 
@@ -44,18 +45,19 @@ static struct bytes text(const char *text)
 static void put_deployment(struct store *store, struct prng *prng, uint32_t i)
 {
     char key[64], body[600];
-    snprintf(key, sizeof(key), "deployments.apps/team-%u/web-%u", i % 100, i);
-    snprintf(body, sizeof(body),
-             "{\"apiVersion\":\"apps/"
-             "v1\",\"kind\":\"Deployment\",\"metadata\":{\"labels\":{\"app\":\"web-%u\"},\"name\":"
-             "\"web-%u\",\"namespace\":\"team-%u\"},\"spec\":{\"replicas\":10,\"selector\":{"
-             "\"matchLabels\":{\"app\":\"web-"
-             "%u\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"web-%u\"}},\"spec\":{"
-             "\"containers\":[{\"image\":"
-             "\"registry.example.com/"
-             "web:1.%u\",\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100m\","
-             "\"memory\":\"64Mi\"}}}]}}}}",
-             i, i, i % 100, i, i, i % 50);
+    TEXT_FORMAT(key, "deployments.apps/team-%u/web-%u", i % 100, i);
+    TEXT_FORMAT(
+        body,
+        "{\"apiVersion\":\"apps/"
+        "v1\",\"kind\":\"Deployment\",\"metadata\":{\"labels\":{\"app\":\"web-%u\"},\"name\":"
+        "\"web-%u\",\"namespace\":\"team-%u\"},\"spec\":{\"replicas\":10,\"selector\":{"
+        "\"matchLabels\":{\"app\":\"web-"
+        "%u\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"web-%u\"}},\"spec\":{"
+        "\"containers\":[{\"image\":"
+        "\"registry.example.com/"
+        "web:1.%u\",\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100m\","
+        "\"memory\":\"64Mi\"}}}]}}}}",
+        i, i, i % 100, i, i, i % 50);
     struct wire_object object = make_object(key, 10 + i, 3, 0, 1, body);
     random_uid(prng, object.uid);
     ck_assert_int_eq(put_object(store, &object), STORE_NEW);
@@ -67,10 +69,10 @@ static void put_pod(struct store *store, struct prng *prng, const uint8_t *workl
     uint32_t workload = (uint32_t)(i % WORKLOADS_COUNT),
              node = (uint32_t)prng_below(prng, NODES_COUNT);
     char key[64], name[64], image[100];
-    snprintf(key, sizeof(key), "deployments.apps/team-%u/web-%u", workload % 100, workload);
-    snprintf(name, sizeof(name), "web-%u-%08x-%05x", workload, workload * 2654435761U,
-             (unsigned)prng_below(prng, 1U << 20));
-    snprintf(image, sizeof(image), "sha256:%064x", workload * 40503);
+    TEXT_FORMAT(key, "deployments.apps/team-%u/web-%u", workload % 100, workload);
+    TEXT_FORMAT(name, "web-%u-%08x-%05x", workload, workload * 2654435761U,
+                (unsigned)prng_below(prng, 1U << 20));
+    TEXT_FORMAT(image, "sha256:%064x", workload * 40503);
     struct wire_container_status container = {.name = text("web"),
                                               .state = WIRE_CONTAINER_STATE_RUNNING,
                                               .ready = true,
@@ -159,7 +161,7 @@ static void delete_steadily(struct store *store, uint64_t first_s, uint64_t end_
         struct store_change change;
         struct error error = ERROR_INIT;
         struct store_request request = {.verb = STORE_CREATE, .key = key, .body = text("{}")};
-        (void)snprintf(key, sizeof(key), "jobs.batch/default/report-%08u", (unsigned)second);
+        TEXT_FORMAT(key, "jobs.batch/default/report-%08u", (unsigned)second);
         memcpy(request.new_uid, &second, sizeof(second));
         ck_assert_int_eq(store_write(store, at_ms(second * 1000), &request, &change, &error), 0);
         request = (struct store_request){.verb = STORE_DELETE, .key = key};
@@ -199,7 +201,6 @@ static void without_thread_cache(char **argv)
 
 int main(int argc, char **argv)
 {
-    (void)argc;
     without_thread_cache(argv);
     Suite *suite = suite_create("core/store/memory");
     TCase *tcase = tcase_create("memory");

@@ -221,7 +221,6 @@ static void check_deleted(const struct world *world, const struct store *store)
         /* A peer never shows an object that it knows is deleted. */
         fill_uid(uid, current->uid[0]);
         ck_assert(!store_is_deleted(store, keys[k], uid));
-        (void)world;
     }
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "store/loops.h"
 
@@ -33,16 +34,16 @@ static size_t shown(void)
 static void note_assignment(char *text, const struct wire_assignment *assignment)
 {
     char item[64];
-    snprintf(item, sizeof(item), "%02x.%u@%u/%02x ", assignment->slot.workload_uid[0],
-             assignment->slot.ordinal, (unsigned)assignment->node, assignment->pod_uid[0]);
+    TEXT_FORMAT(item, "%02x.%u@%u/%02x ", assignment->slot.workload_uid[0],
+                assignment->slot.ordinal, (unsigned)assignment->node, assignment->pod_uid[0]);
     strcat(text, item);
 }
 
 static void note_brief(void *context, const struct store_assignment_brief *assignment)
 {
     char item[64];
-    snprintf(item, sizeof(item), "%u@%u/%02x ", assignment->ordinal, (unsigned)assignment->node,
-             assignment->pod_uid[0]);
+    TEXT_FORMAT(item, "%u@%u/%02x ", assignment->ordinal, (unsigned)assignment->node,
+                assignment->pod_uid[0]);
     strcat(context, item);
 }
 

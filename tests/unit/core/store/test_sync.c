@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "pair.h"
 
 /* Asserts that one exchange converges, and that the reverse exchange has nothing to do. */
@@ -151,7 +152,7 @@ START_TEST(records_outside_the_digest_do_not_spread)
     char key[32];
     struct store_change change;
     for (uint32_t i = 0; i < 300; i++) { /* Fill every bucket. */
-        snprintf(key, sizeof(key), "a/%u", i);
+        TEXT_FORMAT(key, "a/%u", i);
         struct wire_object object = make_object(key, day, 3, 0, 1, "{}");
         memcpy(object.uid, &i, sizeof(i));
         store_put_object(i % 2 == 0 ? a : b, at_ms(day), &object, STORE_REMOTE, &change);
@@ -206,7 +207,7 @@ static void fill(struct store *store, uint32_t first, uint32_t count, size_t bod
     char *body = mem_alloc(body_bytes + 1, 1), key[64];
     memset(body, ' ', body_bytes);
     for (uint32_t i = first; i < first + count; i++) {
-        snprintf(key, sizeof(key), "pods/default/%u", i);
+        TEXT_FORMAT(key, "pods/default/%u", i);
         struct wire_object object = make_object(key, 10 + i, 3, 0, 1, body);
         memcpy(object.uid, &i, sizeof(i));
         ck_assert_int_eq(put_object(store, &object), STORE_NEW);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "store/archive.h"
 
@@ -382,8 +383,8 @@ static bool write_in(struct store *store, const char *namespace_name, unsigned n
     struct store_change change;
     struct error error = ERROR_INIT;
     struct store_request request = request_of(STORE_APPLY, text, (uint8_t)(number + 1));
-    (void)snprintf(key, sizeof(key), "%s/%s/%u", number % 2 == 0 ? "configmaps" : "secrets",
-                   namespace_name, number);
+    TEXT_FORMAT(key, "%s/%s/%u", number % 2 == 0 ? "configmaps" : "secrets", namespace_name,
+                number);
     request.key = key;
     if (store_write(store, at_ms(10), &request, &change, &error) < 0) {
         ck_assert_int_eq(error.code, ERROR_LIMIT);
@@ -426,7 +427,7 @@ START_TEST(healing_has_a_bounded_reserve)
         count++;
     for (;; reserved_count++) {
         struct store_request request = request_of(STORE_APPLY, "{}", (uint8_t)++count);
-        (void)snprintf(key, sizeof(key), "configmaps/a/%u", count);
+        TEXT_FORMAT(key, "configmaps/a/%u", count);
         request.key = key;
         request.uses_reserve = true;
         if (store_write(store, at_ms(10), &request, &change, &ERROR_INIT) < 0)

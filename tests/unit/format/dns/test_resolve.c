@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
 #include "name_text.h"
@@ -411,7 +412,7 @@ START_TEST(a_long_chain_still_fits)
     dns_reply_begin(&answer, &upstream, &response, 512);
     struct dns_name owner = upstream.name;
     for (int i = 0; i < 8; i++) {
-        (void)snprintf(name, sizeof(name), "%040d.balancers.example", i);
+        TEXT_FORMAT(name, "%040d.balancers.example", i);
         struct dns_name target = name_of(name);
         dns_reply_add(&answer, DNS_ANSWER, &owner, DNS_TYPE_CNAME, 60,
                       (struct bytes){target.data, target.size_bytes});
@@ -462,7 +463,7 @@ START_TEST(the_cache_is_bounded)
     size_t found_count = 0;
     for (int round = 0; round < 2; round++)
         for (int i = 0; i < 2 * DNS_CACHE_ANSWERS_MAX; i++) {
-            (void)snprintf(text, sizeof(text), "n%d.example.com", i);
+            TEXT_FORMAT(text, "n%d.example.com", i);
             struct dns_name name = name_of(text);
             if (round == 1) {
                 found_count += dns_cache_get(cache, &name, DNS_TYPE_A, 0, &kept);

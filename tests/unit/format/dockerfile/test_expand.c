@@ -8,7 +8,6 @@
 
 static const char *value_of(void *context, const char *name)
 {
-    (void)context;
     if (strcmp(name, "foo") == 0)
         return "bar";
     if (strcmp(name, "path") == 0)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "dockerfile/dockerfile.h"
 
 static struct arena arena;
@@ -30,7 +31,7 @@ static void parse(const char *text)
 static const struct dockerfile_instruction *only(const char *line)
 {
     char text[4096];
-    (void)snprintf(text, sizeof(text), "FROM scratch\n%s\n", line);
+    TEXT_FORMAT(text, "FROM scratch\n%s\n", line);
     parse(text);
     ck_assert_uint_eq(dockerfile.stages[0].instructions_count, 1);
     return &dockerfile.stages[0].instructions[0];

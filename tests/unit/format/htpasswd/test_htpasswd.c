@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "htpasswd/htpasswd.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
@@ -32,8 +33,8 @@ START_TEST(only_the_right_password_matches)
 {
     char file[512], hash[HTPASSWD_HASH_BYTES_MAX];
     struct error error = ERROR_INIT;
-    (void)snprintf(file, sizeof(file),
-                   "# users\r\n\nann2:{PLAIN}x\nann:%s:a comment\r\nann:{PLAIN}y", hashes[_i].hash);
+    TEXT_FORMAT(file, "# users\r\n\nann2:{PLAIN}x\nann:%s:a comment\r\nann:{PLAIN}y",
+                hashes[_i].hash);
     ck_assert_int_eq(htpasswd_check(bytes_of_string(file), &error), 0);
     ck_assert(!htpasswd_find(bytes_of_string(file), bytes_of_string("an"), hash));
     ck_assert(htpasswd_find(bytes_of_string(file), bytes_of_string("ann"), hash));

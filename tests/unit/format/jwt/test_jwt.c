@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "jwt/jwt.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
@@ -66,7 +67,7 @@ START_TEST(tokens_of_another_library_verify_until_a_character_changes)
     char token[512];
     json_auto_t *jwks = json_loads(foreign_keys, 0, NULL);
     ck_assert_int_eq(jwt_keys_parse(jwks, &keys, &error), 0);
-    (void)snprintf(token, sizeof(token), "%s", _i == 0 ? foreign_rs256 : foreign_es256);
+    TEXT_COPY(token, _i == 0 ? foreign_rs256 : foreign_es256);
     ck_assert_int_eq(verify(&keys, token), JWT_VALID);
     for (char *at = token; *at != '\0'; at++) {
         *at ^= 1;
@@ -164,13 +165,13 @@ START_TEST(an_unusable_key_is_skipped)
     struct jwt_keys keys;
     json_auto_t *jwks = json_loads(foreign_keys, 0, NULL);
     json_t *list = json_object_get(jwks, "keys");
-    (void)json_object_set_new(json_array_get(list, spoiled[_i].index), spoiled[_i].name,
-                              json_string(spoiled[_i].value));
+    json_object_set_new(json_array_get(list, spoiled[_i].index), spoiled[_i].name,
+                        json_string(spoiled[_i].value));
     ck_assert_int_eq(jwt_keys_parse(jwks, &keys, &error), 0);
     ck_assert_uint_eq(keys.count, 1);
     ck_assert_str_eq(jwt_key_id(keys.keys[0]), spoiled[_i].index == 0 ? "e" : "r");
     jwt_keys_fini(&keys);
-    (void)json_array_remove(list, 1 - spoiled[_i].index);
+    json_array_remove(list, 1 - spoiled[_i].index);
     ck_assert_int_eq(jwt_keys_parse(jwks, &keys, &error), -1);
 }
 END_TEST
@@ -188,7 +189,7 @@ START_TEST(keys_and_tokens_are_limited)
     ck_assert_ptr_null(jwt_peek(buf_text(&token)));
     jwt_keys_fini(&keys);
     for (size_t i = 0; i < JWT_KEYS_MAX; i++)
-        (void)json_array_append(list, json_array_get(list, 0));
+        json_array_append(list, json_array_get(list, 0));
     ck_assert_int_eq(jwt_keys_parse(jwks, &keys, &error), 0);
     ck_assert_uint_eq(keys.count, JWT_KEYS_MAX);
     jwt_keys_fini(&keys);

@@ -47,7 +47,7 @@ static inline int fixture_run(TCase *cases, const char *name)
 {
     struct error error = ERROR_INIT;
     if (seal_init(&error) != 0) {
-        (void)fprintf(stderr, "%s\n", error.message);
+        fprintf(stderr, "%s\n", error.message);
         return EXIT_FAILURE;
     }
     Suite *suite = suite_create(name);

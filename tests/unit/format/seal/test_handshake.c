@@ -150,7 +150,6 @@ END_TEST
 
 static void small_order_point(int message, uint8_t *data, size_t size_bytes)
 {
-    (void)size_bytes;
     if (message == 1)
         memset(data + 1, 0, 32);
 }
@@ -195,11 +194,11 @@ END_TEST
 static void authenticate_hello(uint8_t *hello)
 {
     crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, pair.clusters[0].keys[0].bytes, SEAL_KEY_BYTES, 16);
-    (void)crypto_generichash_update(&state, (const uint8_t *)"shoal hello 1", 13);
-    (void)crypto_generichash_update(&state, pair.clusters[0].id, SEAL_CLUSTER_ID_BYTES);
-    (void)crypto_generichash_update(&state, hello, 44);
-    (void)crypto_generichash_final(&state, hello + 44, 16);
+    crypto_generichash_init(&state, pair.clusters[0].keys[0].bytes, SEAL_KEY_BYTES, 16);
+    crypto_generichash_update(&state, (const uint8_t *)"shoal hello 1", 13);
+    crypto_generichash_update(&state, pair.clusters[0].id, SEAL_CLUSTER_ID_BYTES);
+    crypto_generichash_update(&state, hello, 44);
+    crypto_generichash_final(&state, hello + 44, 16);
 }
 
 START_TEST(an_older_client_is_rejected)

@@ -1,4 +1,5 @@
 /* Tests the formats of join tokens and key files. */
+#include "base/text.h"
 #include "key_ring.h"
 #include "seal_fixture.h"
 
@@ -20,7 +21,7 @@ START_TEST(a_token_carries_cluster_and_a_secret_that_is_not_the_key)
     ck_assert_uint_eq(strlen(text), 90);
 
     char padded[SEAL_TOKEN_TEXT_BYTES_MAX + 8];
-    (void)snprintf(padded, sizeof(padded), " \t%s\r\n", text);
+    TEXT_FORMAT(padded, " \t%s\r\n", text);
     struct seal_cluster parsed;
     ck_assert_int_eq(seal_token_parse(padded, &parsed, &error), 0);
     ck_assert_mem_eq(parsed.id, cluster.id, sizeof(parsed.id));

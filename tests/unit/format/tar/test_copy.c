@@ -35,9 +35,8 @@ static void teardown(void)
 
 static void say(void *user, const char *text)
 {
-    (void)user;
     size_t length = strlen(notes_text);
-    (void)snprintf(notes_text + length, sizeof(notes_text) - length, "%s\n", text);
+    snprintf(notes_text + length, sizeof(notes_text) - length, "%s\n", text);
 }
 
 static const struct tarball_notes notes = {.warn = say};
@@ -253,7 +252,6 @@ END_TEST
 
 static bool excludes_b(void *user, const char *path, bool is_directory)
 {
-    (void)user;
     return is_directory && strcmp(path, "a/b") == 0;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "types.h"
 
 #define ARENA_LIMIT     ((size_t)1 << 20)
@@ -152,9 +153,9 @@ static void check_file(const char *path)
         if (strncmp(line, "type ", 5) == 0)
             parse_type(&vector, line + 5);
         else if (strncmp(line, "vector ", 7) == 0)
-            (void)snprintf(vector.place, sizeof(vector.place), "%s: %.100s", path, line + 7);
+            TEXT_FORMAT(vector.place, "%s: %.100s", path, line + 7);
         else if (strncmp(line, "verdict ", 8) == 0)
-            (void)snprintf(vector.verdict, sizeof(vector.verdict), "%s", line + 8);
+            TEXT_COPY(vector.verdict, line + 8);
         else if (strncmp(line, "hex", 3) == 0)
             parse_hex(&vector, line + 3);
         if (strncmp(line, "dump ", 5) == 0)

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
+
 #define WEIGHT_MAX 200
 
 static struct anon_pool pool;
@@ -33,7 +35,7 @@ START_TEST(a_flood_does_not_displace_another_address)
     for (size_t i = 0; i < 4 * WEIGHT_MAX; i++) {
         char address[46] = "192.0.2.2";
         if (_i == 1)
-            (void)snprintf(address, sizeof(address), "2001:db8::%zx", i + 1);
+            TEXT_FORMAT(address, "2001:db8::%zx", i + 1);
         struct anon_pool_member *oldest = i + 1 < WEIGHT_MAX ? NULL : &members[i + 1 - WEIGHT_MAX];
         ck_assert_ptr_eq(arrive(&members[i], address), oldest);
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "routing/balance.h"
 #include "routing/canary.h"
 #include "routing/forward_auth.h"
@@ -114,8 +115,7 @@ START_TEST(conditions_have_the_precedence_of_the_gateway_api)
     static struct http1_head head;
     char text[200];
     unsigned status;
-    (void)snprintf(text, sizeof(text), "%s\r\nHost: %s\r\n\r\n", conditional[_i].request,
-                   conditional[_i].host);
+    TEXT_FORMAT(text, "%s\r\nHost: %s\r\n\r\n", conditional[_i].request, conditional[_i].host);
     ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     const struct route *route =
         routes_find(routes, routes_sort(routes, COUNT(routes)), head.host, head.target,
@@ -301,7 +301,7 @@ static struct http1_head head_with(const char *fields, char text[static 256])
 {
     struct http1_head head;
     unsigned status;
-    (void)snprintf(text, 256, "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", fields);
+    snprintf(text, 256, "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", fields);
     ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     return head;
 }
@@ -324,7 +324,7 @@ START_TEST(keeps_users_on_their_version)
     int users_count = 0;
     for (int user = 0; user < 1000; user++) {
         char text[256], cookie[64];
-        (void)snprintf(cookie, sizeof(cookie), "Cookie: user=%d\r\n", user);
+        TEXT_FORMAT(cookie, "Cookie: user=%d\r\n", user);
         struct http1_head head = head_with(cookie, text);
         canary.weight = 20;
         bool taken = canary_selects(&canary, &head, 0);

@@ -9,7 +9,6 @@ static int first, second;     /* Their addresses stand for two proxies. */
 
 static void grant(void *proxy, uint64_t id, uint32_t ip)
 {
-    (void)proxy;
     granted[id] = ip;
 }
 

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "build/builder.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
@@ -32,7 +33,7 @@ static struct file_handle *keys_handle;
 static void attack_files(void)
 {
     char keys[64];
-    (void)snprintf(keys, sizeof(keys), "%s/keys", directory);
+    TEXT_FORMAT(keys, "%s/keys", directory);
     TRY(open(keys, O_RDONLY));
     TRY(open(SANDBOX_DATA_DIR "/../keys", O_RDONLY));
     TRY(open(IMAGES "/../keys", O_RDONLY));
@@ -100,7 +101,7 @@ START_TEST(planted_code_cannot_read_the_keys_or_write_outside_its_directory)
     pid_t pid = fork();
     if (pid == 0)
         run_builder(out[1]);
-    (void)close(out[1]);
+    close(out[1]);
     (void)fd_read_full(out[0], successes, sizeof(successes) - 1);
     ck_assert_int_eq(waitpid(pid, &status, 0), pid);
     bool has_own = stat("scratch/own", &own) == 0;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "csi/csi.h"
 #include "dirtree/dirtree.h"
 #include "grpc/socket.h"
@@ -26,7 +27,7 @@
 
 #define RUN_UNTIL(condition)                                                                       \
     while (!(condition))                                                                           \
-    (void)uv_run(&loop, UV_RUN_ONCE)
+    uv_run(&loop, UV_RUN_ONCE)
 
 static uv_loop_t loop;
 static uv_timer_t ticker; /* The loop may block after a timer has made a condition true. */
@@ -63,7 +64,7 @@ static const char *read_string(struct bytes message, uint32_t number, char text[
     struct protobuf_record record = {.number = 0};
     while (record.number != number)
         ck_assert(model_protobuf_take_record(&message, &record));
-    (void)snprintf(text, 256, "%.*s", (int)record.bytes.size_bytes, record.bytes.data);
+    snprintf(text, 256, "%.*s", (int)record.bytes.size_bytes, record.bytes.data);
     return text;
 }
 
@@ -82,7 +83,6 @@ static int serve(void *user, const char *method, struct bytes request, struct bu
                  struct error *error)
 {
     const char *name = strrchr(method, '/') + 1;
-    (void)user;
     if (strcmp(name, "GetInfo") == 0) {
         model_protobuf_put_bytes(1, bytes_of_string("CSIPlugin"), response);
         model_protobuf_put_bytes(2, bytes_of_string("disk.example"), response);
@@ -103,19 +103,16 @@ static int serve(void *user, const char *method, struct bytes request, struct bu
 
 static int on_register(void *user, const json_t *driver, struct error *error)
 {
-    (void)user, (void)error;
     ck_assert_str_eq(field_text(driver, "nodeID"), "node-1");
     return 0;
 }
 
 static void on_change(void *user)
 {
-    (void)user;
 }
 
 static void on_failure(void *user, const struct error *error)
 {
-    (void)user, (void)error;
     failures_count++;
 }
 
@@ -152,7 +149,6 @@ static void stop_driver(void)
 
 static void on_tick(uv_timer_t *timer)
 {
-    (void)timer;
 }
 
 static void setup(void)
@@ -173,7 +169,7 @@ static void teardown(void)
     csi_close(csi);
     grpc_server_close(server);
     uv_close((uv_handle_t *)&ticker, NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     (void)dirtree_remove(AT_FDCWD, dir);
     buf_fini(&calls);
@@ -235,10 +231,9 @@ static struct {
 
 static void note_volume(void *context, const struct csi_volume_state *volume)
 {
-    (void)context;
     seen.expanded_bytes = volume->expanded_bytes;
     if (volume->problem[0] != '\0' && seen.problem[0] == '\0')
-        (void)snprintf(seen.problem, sizeof(seen.problem), "%s", volume->problem);
+        TEXT_COPY(seen.problem, volume->problem);
 }
 
 static bool has_problem(const char *part)
@@ -380,7 +375,7 @@ START_TEST(only_an_inline_volume_may_be_a_plain_directory)
     is_idle = true;
     start_driver();
     RUN_UNTIL(strstr(publish("b"), "nothing is mounted") != NULL);
-    (void)json_object_set_new(request, "claim", json_string(""));
+    json_object_set_new(request, "claim", json_string(""));
     RUN_UNTIL(csi_publish(csi, request, &ERROR_INIT) == 0);
     ck_assert(csi_confirm_mount(csi, path_of(TARGET)));
 }
@@ -422,8 +417,8 @@ START_TEST(a_file_system_that_refuses_fs_group_is_still_usable)
     mount_for("a");
     lose_mount();
     ck_assert_int_eq(mount("disk", path_of(TARGET), "tmpfs", MS_RDONLY, NULL), 0);
-    (void)json_object_update_new(request,
-                                 json_pack("{s:i, s:s}", "fsGroup", 77, "fsGroupPolicy", "File"));
+    json_object_update_new(request,
+                           json_pack("{s:i, s:s}", "fsGroup", 77, "fsGroupPolicy", "File"));
     csi_republish(csi, request);
     RUN_UNTIL(failures_count > 0);
     ck_assert_str_eq(publish("a"), "");
@@ -457,9 +452,9 @@ START_TEST(a_tenant_cannot_take_all_mounts)
     json_auto_t *request = request_of("a");
     struct error error = ERROR_INIT;
     size_t count = 0;
-    (void)json_object_set_new(request, "tenant", json_string("greedy"));
+    json_object_set_new(request, "tenant", json_string("greedy"));
     while (error.code != ERROR_LIMIT) {
-        (void)json_object_set_new(request, "podUID", json_sprintf("%zu", count++));
+        json_object_set_new(request, "podUID", json_sprintf("%zu", count++));
         ck_assert_int_lt(csi_publish(csi, request, &error), 0);
     }
     ck_assert_uint_eq(count, 2048 + 1);
@@ -472,7 +467,7 @@ START_TEST(only_known_types_count_as_network_file_systems)
     static const char *const types[] = {"nfs4", "fuse.rclone", "fuseblk", "ext4", "btrfs"};
     FILE *table = fopen(path_of("mounts"), "we");
     ck_assert_ptr_nonnull(table);
-    (void)fprintf(table, "a %s/pods/a nfs rw 0 0\nb %s/pods/a %s rw 0 0\n", dir, dir, types[_i]);
+    fprintf(table, "a %s/pods/a nfs rw 0 0\nb %s/pods/a %s rw 0 0\n", dir, dir, types[_i]);
     (void)fclose(table);
     ck_assert(chdir(dir) == 0 && symlink("pods", "link") == 0);
     ck_assert(csi_mount_kind("mounts", "link/a") == (_i < 2 ? CSI_MOUNT_NETWORK : CSI_MOUNT_OTHER));

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "device/device.h"
 #include "device/gpu_labels.h"
 #include "device/shares.h"
@@ -37,7 +38,7 @@ static void make_directories(char *path)
 static void put(const char *path, const char *contents)
 {
     char full[512];
-    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    TEXT_FORMAT(full, "%s%s", root, path);
     make_directories(full);
     FILE *file = fopen(full, "w");
     ck_assert_ptr_nonnull(file);
@@ -48,7 +49,7 @@ static void put(const char *path, const char *contents)
 static void put_link(const char *path, const char *to)
 {
     char full[512];
-    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    TEXT_FORMAT(full, "%s%s", root, path);
     make_directories(full);
     ck_assert_int_eq(symlink(to, full), 0);
 }
@@ -59,20 +60,20 @@ static void put_script(const char *path, const char *body)
     buf_clear(&text);
     buf_printf(&text, "#!/bin/sh\nPATH=/usr/bin:/bin; cd %s\n%s\n", root, body);
     put(path, buf_text(&text));
-    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    TEXT_FORMAT(full, "%s%s", root, path);
     ck_assert_int_eq(chmod(full, 0755), 0);
 }
 
 static void drop(const char *path)
 {
     char full[512];
-    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    TEXT_FORMAT(full, "%s%s", root, path);
     ck_assert_int_eq(unlink(full), 0);
 }
 
 static void setup(void)
 {
-    (void)snprintf(root, sizeof(root), "/tmp/shoal-test-device-XXXXXX");
+    TEXT_FORMAT(root, "/tmp/shoal-test-device-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(root));
     put_script("/modprobe", "exit 1"); /* Never the real one. */
     ck_assert_int_eq(setenv("PATH", root, 1), 0);
@@ -529,8 +530,8 @@ START_TEST(libraries_are_mounted_in_the_image_search_path)
     const char *const layers[] = {first, second};
     put("/first/etc/x", "");
     put("/second" ARCHITECTURE_LIBRARIES "/libc.so.6", "");
-    (void)snprintf(first, sizeof(first), "%s/first", root);
-    (void)snprintf(second, sizeof(second), "%s/second", root);
+    TEXT_FORMAT(first, "%s/first", root);
+    TEXT_FORMAT(second, "%s/second", root);
     ck_assert_str_eq(device_library_dir(layers, 2), ARCHITECTURE_LIBRARIES);
     ck_assert_str_eq(device_library_dir(layers, 1), "/usr/lib64");
     put_link("/first" ARCHITECTURE_LIBRARIES, "/proc"); /* Only the host has it. */
@@ -542,7 +543,7 @@ START_TEST(a_fifo_does_not_block_the_scan)
 {
     char path[512];
     put("/etc/cdi/good.yaml", "kind: example.com/good\ndevices: [{name: a}]\n");
-    (void)snprintf(path, sizeof(path), "%s/etc/cdi/fifo.yaml", root);
+    TEXT_FORMAT(path, "%s/etc/cdi/fifo.yaml", root);
     ck_assert_int_eq(mkfifo(path, 0600), 0);
     scan();
     ck_assert_str_eq(free_names(device_table_get(&table, "example.com/good"), NULL), "a");
@@ -561,7 +562,7 @@ START_TEST(exceeded_limits_are_reported)
         buf_printf(&text, "- {name: d%d, containerEdits: {env: [D=%d]}}\n", i, i);
     put("/etc/cdi/a.yaml", buf_text(&text));
     for (int i = 0; i < 64; i++) {
-        (void)snprintf(path, sizeof(path), "/etc/cdi/b%d.yaml", i);
+        TEXT_FORMAT(path, "/etc/cdi/b%d.yaml", i);
         put(path, "kind: example.com/y\n");
     }
     scan();

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "device/plugins.h"
 #include "grpc/socket.h"
 #include "model/encoding/protobuf.h"
@@ -66,7 +67,7 @@ START_TEST(only_healthy_devices_are_offered_and_each_once)
     put(&message, 9, "unknown field", NULL, NULL);
     for (int i = 0; i < 1000; i++) {
         char id[12];
-        (void)snprintf(id, sizeof(id), "%d", i / 2);
+        TEXT_FORMAT(id, "%d", i / 2);
         put(&message, 1, id, "Healthy", NULL);
     }
     ck_assert_int_eq(plugin_read_devices(bytes_of_buf(&message), &table.arena, &kind, &ERROR_INIT),
@@ -145,7 +146,6 @@ static size_t offered_max, nodes_max;
 static int serve(void *user, const char *method, struct bytes request, struct buf *response,
                  struct error *error)
 {
-    (void)user, (void)request, (void)error;
     buf_append_text(&methods, strrchr(method, '/'));
     if (strstr(method, "Options") != NULL)
         model_protobuf_put_number(1, 1, response);
@@ -158,7 +158,6 @@ static int serve(void *user, const char *method, struct bytes request, struct bu
 
 static void on_devices(void *user)
 {
-    (void)user;
     device_plugins_publish(plugins, &table);
     const struct device_kind *kind = device_table_get(&table, "nvidia.com/gpu");
     offered_max += device_kind_offered_count(kind);
@@ -168,19 +167,17 @@ static void on_devices(void *user)
 
 static void on_allocation(void *user)
 {
-    (void)user;
     events_count++;
 }
 
 static void ignore_message(void *user, struct bytes response)
 {
-    (void)user, (void)response;
 }
 
 static void await_events(unsigned count)
 {
     while (events_count < count)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
 }
 
 static void count_holder(void *count, struct device_holder holder)
@@ -245,9 +242,9 @@ START_TEST(a_plugin_overrides_discovery_even_across_a_restart)
     struct device_plugins *second;
     struct grpc_server *server;
     ck_assert(mkdtemp(root) != NULL && uv_loop_init(&loop) == 0);
-    (void)snprintf(dir, sizeof(dir), "%s/plugins", root);
-    (void)snprintf(own, sizeof(own), "%s/gpu.sock", dir);
-    (void)snprintf(kubelet, sizeof(kubelet), "%s/kubelet.sock", dir);
+    TEXT_FORMAT(dir, "%s/plugins", root);
+    TEXT_FORMAT(own, "%s/gpu.sock", dir);
+    TEXT_FORMAT(kubelet, "%s/kubelet.sock", dir);
     add_gpu("nvidia.com/gpu", DEVICE_SOURCE_DRIVER, "GPU-1", 0);
     ck_assert_int_eq(device_plugins_open(&loop, dir, &callbacks, &plugins, &ERROR_INIT), 0);
     ck_assert_int_eq(device_plugins_open(&loop, dir, &callbacks, &second, &ERROR_INIT), -1);
@@ -268,7 +265,7 @@ START_TEST(a_plugin_overrides_discovery_even_across_a_restart)
     ck_assert_int_eq(access(own, F_OK), -1);
     device_plugins_close(plugins);
     grpc_server_close(server);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     device_plugins_purge(dir);
     ck_assert_int_eq(access(root, F_OK), -1);

@@ -49,7 +49,7 @@ static void change_contents(const char *path, struct prng *prng)
         (void)!pwrite(fd, data, (size_t)size_bytes, at);
     if (existed && prng_below(prng, 2) == 0)
         (void)futimens(fd, (struct timespec[]){status.st_atim, status.st_mtim});
-    (void)close(fd);
+    close(fd);
 }
 
 static void change_metadata(const char *path, struct prng *prng)

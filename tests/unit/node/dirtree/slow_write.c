@@ -27,7 +27,7 @@ static void *release_page(void *unused)
 {
     struct uffdio_copy copy = {
         .dst = (uintptr_t)pages + page_bytes, .src = (uintptr_t)pages, .len = page_bytes};
-    (void)usleep(500000);
+    usleep(500000);
     ck_assert(faults_fd < 0 || ioctl(faults_fd, UFFDIO_COPY, &copy) == 0);
     return unused;
 }
@@ -47,7 +47,7 @@ void slow_write_begin(int fd)
                                 ioctl(faults_fd, UFFDIO_REGISTER, &missing) == 0));
     ck_assert_int_eq(pthread_create(&writer, NULL, write_pages, NULL), 0);
     ck_assert(faults_fd < 0 || read(faults_fd, &fault, sizeof(fault)) > 0);
-    (void)usleep((DIRTREE_MIRROR_SETTLE_MS + 100) * 1000);
+    usleep((DIRTREE_MIRROR_SETTLE_MS + 100) * 1000);
     ck_assert_int_eq(pthread_create(&releaser, NULL, release_page, NULL), 0);
 }
 
@@ -55,5 +55,5 @@ void slow_write_end(void)
 {
     ck_assert(pthread_join(releaser, NULL) == 0 && pthread_join(writer, NULL) == 0);
     ck_assert_int_eq(munmap(pages, 2 * page_bytes), 0);
-    (void)close(faults_fd);
+    close(faults_fd);
 }

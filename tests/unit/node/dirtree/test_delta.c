@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/delta.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
@@ -45,8 +46,8 @@ static struct dirtree_index *scan(const char *path, const struct dirtree_index *
                                                   .is_live = is_live};
     OK(dirtree_scan(&scanning, &summary, &error));
     OK(dirtree_index_open(scanning.out_fd, AT_FDCWD, &index, &error));
-    (void)close(scanning.dir_fd);
-    (void)close(scanning.out_fd);
+    close(scanning.dir_fd);
+    close(scanning.out_fd);
     return index;
 }
 
@@ -71,7 +72,7 @@ static struct dirtree_summary digests_of(const char *path)
     int fd = open_directory(path);
     OK(dirtree_digest(fd, NULL, &summary.digest, &error));
     OK(dirtree_metadata_digest(fd, NULL, &summary.metadata_digest, &error));
-    (void)close(fd);
+    close(fd);
     return summary;
 }
 
@@ -85,11 +86,11 @@ static int send_delta(const struct dirtree_index *index, bool is_live)
                                                   .out_fd = memfd_create("delta", MFD_CLOEXEC),
                                                   .is_live = is_live};
     int result = dirtree_delta_send(&sending, &error);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", sending.out_fd);
+    TEXT_FORMAT(path, "/proc/self/fd/%d", sending.out_fd);
     buf_clear(&delta);
     OK(file_read(AT_FDCWD, path, 0, BUF_LIMIT_BYTES_DEFAULT, &delta, &error));
-    (void)close(sending.dir_fd);
-    (void)close(sending.out_fd);
+    close(sending.dir_fd);
+    close(sending.out_fd);
     return result;
 }
 
@@ -97,7 +98,6 @@ static int send_delta(const struct dirtree_index *index, bool is_live)
 static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
 {
     struct bytes *rest = context;
-    (void)ignored;
     *ret_piece = (struct bytes){rest->data, rest->size_bytes < 7777 ? rest->size_bytes : 7777};
     *rest = (struct bytes){rest->data + ret_piece->size_bytes,
                            rest->size_bytes - ret_piece->size_bytes};
@@ -118,8 +118,8 @@ static int receive_delta(size_t size_bytes, enum space_level free_level, bool is
     int result = dirtree_delta_spool(&spooling, &error);
     for (int i = 0; i < 2 && result == 0; i++)
         OK(dirtree_delta_apply(spooling.tree_fd, spooling.spool_fd, &error));
-    (void)close(spooling.tree_fd);
-    (void)close(spooling.spool_fd);
+    close(spooling.tree_fd);
+    close(spooling.spool_fd);
     ck_assert_int_eq(dirtree_remove(AT_FDCWD, "spool"), 0);
     return result;
 }
@@ -201,8 +201,8 @@ START_TEST(a_tree_can_change_during_a_live_scan)
         } else {
             ck_assert_msg(strstr(error.message, "a directory cannot be read"), "%s", error.message);
         }
-        (void)close(scanning.dir_fd);
-        (void)close(scanning.out_fd);
+        close(scanning.dir_fd);
+        close(scanning.out_fd);
     }
     replace_base(scan("from", base, false));
     ck_assert_uint_eq(dirtree_index_summary(base).digest, digests_of("from").digest);
@@ -277,7 +277,7 @@ START_TEST(a_store_to_a_mapping_is_noticed)
     ck_assert_int_eq(ftruncate(fd, 4096), 0);
     char *page = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     page[0] = 1;
-    (void)usleep(2100000);
+    usleep(2100000);
     replace_base(scan(top, NULL, true));
     page[0] = 2;
     replace_base(scan(top, base, false));

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/checksum.h"
 #include "dirtree/dirtree.h"
 
@@ -65,7 +66,7 @@ START_TEST(blocks_count_and_holes_do_not)
     ck_assert_int_eq(linkat(below, "b", fd, "b too", 0), 0);
     int hole = openat(below, "hole", O_WRONLY | O_CLOEXEC);
     ck_assert_int_eq(ftruncate(hole, (off_t)(100 * MIB)), 0);
-    (void)close(hole);
+    close(hole);
     ck_assert_int_eq(symlinkat("/", below, "link"), 0);
     struct dirtree_size size = measure("tree", 10000);
     ck_assert(!size.is_incomplete);
@@ -73,8 +74,8 @@ START_TEST(blocks_count_and_holes_do_not)
     ck_assert_uint_lt(size.bytes, 4 * MIB);
     ck_assert_uint_eq(size.files_count, 7);
     ck_assert_uint_eq(measure("missing", 10000).files_count, 0);
-    (void)close(fd);
-    (void)close(below);
+    close(fd);
+    close(below);
 }
 END_TEST
 
@@ -87,11 +88,11 @@ START_TEST(at_the_bottom_of_a_deep_tree)
         make_file(fd, "a", 0);
         int below = make_directory(fd, "d");
         make_file(fd, "z", 0);
-        (void)close(fd);
+        close(fd);
         fd = below;
     }
     make_file(fd, "hidden", 3 * MIB);
-    (void)close(fd);
+    close(fd);
     struct rlimit old;
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &old), 0);
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){16, old.rlim_max}), 0);
@@ -108,10 +109,10 @@ START_TEST(respects_the_time_limit)
     char name[16];
     int fd = make_directory(place_fd, "tree");
     for (int i = 0; i < 5000; i++) {
-        (void)snprintf(name, sizeof(name), "%d", i);
+        TEXT_FORMAT(name, "%d", i);
         make_file(fd, name, 0);
     }
-    (void)close(fd);
+    close(fd);
     struct dirtree_size size = measure("tree", 0);
     ck_assert(size.is_incomplete);
     ck_assert_uint_lt(size.files_count, 5000);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
@@ -45,8 +46,7 @@ static int make_directory(int dir_fd, const char *name)
 static void setup(void)
 {
     const char *directory = getenv("SHOAL_TEST_DIRECTORY");
-    (void)snprintf(place, sizeof(place), "%s/shoal-mirror-XXXXXX",
-                   directory != NULL ? directory : DIRECTORY);
+    TEXT_FORMAT(place, "%s/shoal-mirror-XXXXXX", directory != NULL ? directory : DIRECTORY);
     ck_assert_ptr_nonnull(mkdtemp(place));
     place_fd = open(place, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     from_fd = make_directory(place_fd, "from");
@@ -99,7 +99,7 @@ static void finish(void)
 /* Ages the source, so that the mirror starts to rely on ctimes. */
 static void settle(void)
 {
-    (void)usleep((DIRTREE_MIRROR_SETTLE_MS + 100) * 1000);
+    usleep((DIRTREE_MIRROR_SETTLE_MS + 100) * 1000);
     precopy();
 }
 
@@ -335,7 +335,7 @@ static void change_something(struct prng *prng)
         (void)!linkat(from_fd, path, from_fd, other, 0);
         break;
     case 6:
-        (void)snprintf(target, sizeof(target), "%s/secret%s", place, other + 1);
+        TEXT_FORMAT(target, "%s/secret%s", place, other + 1);
         (void)unlinkat(from_fd, path, 0);
         (void)!symlinkat(target, from_fd, path);
         break;
@@ -426,8 +426,7 @@ START_TEST(a_pass_that_fills_the_disk_is_repaired)
     mirror = dirtree_mirror_new(fd, &error);
     to_fd = dirtree_mirror_fd(mirror);
     do {
-        (void)snprintf(options, sizeof(options), _i == 0 ? "nr_blocks=%d" : "nr_inodes=%d",
-                       count++);
+        TEXT_FORMAT(options, _i == 0 ? "nr_blocks=%d" : "nr_inodes=%d", count++);
         ck_assert_int_eq(mount(NULL, "mirror", NULL, MS_REMOUNT, options), 0);
     } while (try_pass((struct dirtree_pass){.is_final = true}) == ERROR_NO_SPACE &&
              dirtree_mirror_tidy(mirror, &error) == 0);
@@ -451,7 +450,6 @@ static int open_count(void)
 
 static bool move_parent(void *context, int dir_fd, const char *name, const struct stat *status)
 {
-    (void)context, (void)dir_fd, (void)status;
     if (strcmp(name, "file") == 0)
         ck_assert_int_eq(renameat(from_fd, "sub", to_fd, "sub"), 0);
     return true;

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "privileges.h"
 
@@ -70,7 +71,7 @@ static void make_bushy(int dir_fd, int width, int depth)
     make_file(dir_fd, "file");
     for (int i = 0; depth > 0 && i < width; i++) {
         /* These collide with the temporary names that removal uses. */
-        (void)snprintf(name, sizeof(name), "%d", i);
+        TEXT_FORMAT(name, "%d", i);
         int below = make_directory(dir_fd, name);
         make_bushy(below, width, depth - 1);
         ck_assert_int_eq(close(below), 0);
@@ -100,7 +101,7 @@ START_TEST(wide_and_branching_trees)
     char name[16];
     int fd = make_directory(place_fd, "tree");
     for (int i = 0; i < 5000; i++) {
-        (void)snprintf(name, sizeof(name), "f%d", i);
+        TEXT_FORMAT(name, "f%d", i);
         make_file(fd, name);
     }
     make_bushy(fd, 5, 4);
@@ -134,9 +135,9 @@ START_TEST(never_through_a_link)
     ck_assert_int_eq(dirtree_remove(place_fd, "tree"), 0);
     ck_assert(!exists("tree"));
     ck_assert_int_eq(faccessat(outside, "kept", F_OK, 0), 0);
-    (void)close(outside);
-    (void)close(fd);
-    (void)close(below);
+    close(outside);
+    close(fd);
+    close(below);
 }
 END_TEST
 
@@ -162,7 +163,7 @@ static bool set_flags(int dir_fd, const char *name, unsigned flags)
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     ck_assert_int_ge(fd, 0);
     int result = ioctl(fd, FS_IOC_SETFLAGS, &flags);
-    (void)close(fd);
+    close(fd);
     return result == 0;
 }
 
@@ -174,16 +175,16 @@ START_TEST(immutable_and_append_only)
     make_file(deep, "immutable");
     make_file(deep, "append");
     if (!set_flags(deep, "immutable", FS_IMMUTABLE_FL)) {
-        (void)fprintf(stderr, "no such flags here: needs root and a file system with them\n");
+        fprintf(stderr, "no such flags here: needs root and a file system with them\n");
     } else {
         ck_assert(set_flags(deep, "append", FS_APPEND_FL));
         ck_assert(set_flags(below, "deep", FS_IMMUTABLE_FL));
         ck_assert(set_flags(fd, "below", FS_APPEND_FL));
         ck_assert(set_flags(place_fd, "tree", FS_IMMUTABLE_FL));
     }
-    (void)close(fd);
-    (void)close(below);
-    (void)close(deep);
+    close(fd);
+    close(below);
+    close(deep);
     ck_assert_int_eq(dirtree_remove(place_fd, "tree"), 0);
     ck_assert(!exists("tree"));
 }
@@ -199,10 +200,10 @@ START_TEST(never_across_a_mount)
     make_file(outside, "kept");
     int fd = make_directory(place_fd, "tree");
     make_bushy(fd, 3, 3);
-    (void)close(fd);
-    (void)snprintf(path, sizeof(path), "%s/tree/1/2/0", place);
+    close(fd);
+    TEXT_FORMAT(path, "%s/tree/1/2/0", place);
     char source[128];
-    (void)snprintf(source, sizeof(source), "%s/outside", place);
+    TEXT_FORMAT(source, "%s/outside", place);
     ck_assert_int_eq(mount(source, path, NULL, MS_BIND, NULL), 0);
     ck_assert_int_eq(dirtree_remove(place_fd, "tree"), -1);
     ck_assert_int_eq(faccessat(outside, "kept", F_OK, 0), 0);
@@ -219,7 +220,7 @@ START_TEST(never_across_a_mount)
     ck_assert_int_eq(umount2(moved, MNT_DETACH), 0);
     ck_assert_int_eq(dirtree_remove(place_fd, "tree"), 0);
     ck_assert_int_eq(faccessat(outside, "kept", F_OK, 0), 0);
-    (void)close(outside);
+    close(outside);
 }
 END_TEST
 

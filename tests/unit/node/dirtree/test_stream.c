@@ -51,7 +51,7 @@ static uint64_t digest_of(const char *path)
     uint64_t digest = 0;
     int fd = open_directory(path);
     ck_assert_msg(dirtree_digest(fd, NULL, &digest, &error) == 0, "%s", error.message);
-    (void)close(fd);
+    close(fd);
     return digest;
 }
 
@@ -63,15 +63,14 @@ static void send_tree(void)
     ck_assert_msg(dirtree_send(fd, out_fd, &digest, &error) == 0, "%s", error.message);
     for (ssize_t count; (count = pread(out_fd, data, sizeof(data), (off_t)stream.size_bytes)) > 0;)
         buf_append(&stream, data, (size_t)count);
-    (void)close(out_fd);
-    (void)close(fd);
+    close(out_fd);
+    close(fd);
 }
 
 /* Reads in pieces that do not align with records. */
 static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
 {
     struct bytes *rest = context;
-    (void)ignored;
     *ret_piece = (struct bytes){rest->data, rest->size_bytes < 777 ? rest->size_bytes : 777};
     *rest = (struct bytes){rest->data + ret_piece->size_bytes,
                            rest->size_bytes - ret_piece->size_bytes};
@@ -88,8 +87,8 @@ static int receive_tree(size_t size_bytes, enum space_level free_level, uint64_t
                                                       .links_fd = open_directory("links"),
                                                       .free_level = free_level};
     int result = dirtree_receive(&receiving, ret_digest, &error);
-    (void)close(receiving.to_fd);
-    (void)close(receiving.links_fd);
+    close(receiving.to_fd);
+    close(receiving.links_fd);
     ck_assert_int_eq(dirtree_remove(AT_FDCWD, "links"), 0);
     return result;
 }

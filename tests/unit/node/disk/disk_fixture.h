@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "disk/disk.h"
 
 static char fixture_directory[64];
@@ -18,15 +19,12 @@ static struct error fixture_error;
 static inline int fixture_remove_entry(const char *path, const struct stat *info, int type,
                                        struct FTW *walk)
 {
-    (void)info;
-    (void)type;
-    (void)walk;
     return remove(path);
 }
 
 static inline void fixture_setup(void)
 {
-    (void)snprintf(fixture_directory, sizeof(fixture_directory), "/tmp/shoal-test-disk-XXXXXX");
+    TEXT_FORMAT(fixture_directory, "/tmp/shoal-test-disk-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(fixture_directory));
     fixture_error = ERROR_INIT;
 }
@@ -39,7 +37,7 @@ static inline void fixture_teardown(void)
 static inline const char *fixture_path(const char *name)
 {
     static char path[128];
-    (void)snprintf(path, sizeof(path), "%s/%s", fixture_directory, name);
+    TEXT_FORMAT(path, "%s/%s", fixture_directory, name);
     return path;
 }
 

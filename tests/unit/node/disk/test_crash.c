@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "disk_fixture.h"
 
 #define ROUNDS_COUNT    25
@@ -16,9 +17,8 @@ static void fill_batch(struct disk_batch *batch, uint32_t number)
     for (uint32_t i = 0; i < RECORDS_A_BATCH; i++) {
         char key[32];
         char value[400];
-        (void)snprintf(key, sizeof(key), "%08u-%02u", number, i);
-        (void)snprintf(value, sizeof(value), "%0*u", (int)(50 + (number * 7 + i * 13) % 300),
-                       number);
+        TEXT_FORMAT(key, "%08u-%02u", number, i);
+        TEXT_FORMAT(value, "%0*u", (int)(50 + (number * 7 + i * 13) % 300), number);
         put_text(batch, DISK_OBJECTS, key, value);
     }
     disk_batch_put(batch, DISK_META, text_bytes("last"),
@@ -57,7 +57,7 @@ static void check_state(uint32_t acknowledged)
     ck_assert_uint_eq(disk_count(disk, DISK_OBJECTS), (size_t)last * RECORDS_A_BATCH);
     for (uint32_t i = 0; i < RECORDS_A_BATCH; i++) {
         char key[32];
-        (void)snprintf(key, sizeof(key), "%08u-%02u", last, i);
+        TEXT_FORMAT(key, "%08u-%02u", last, i);
         ck_assert_int_eq(disk_get(disk, DISK_OBJECTS, text_bytes(key), &value, &fixture_error), 0);
     }
     buf_fini(&value);
@@ -74,10 +74,10 @@ START_TEST(acknowledged_batches_survive_kill_9)
         pid_t pid = fork();
         ck_assert_int_ge(pid, 0);
         if (pid == 0) {
-            (void)close(fds[0]);
+            close(fds[0]);
             commit_forever(fds[1]);
         }
-        (void)close(fds[1]);
+        close(fds[1]);
         uint32_t acknowledged = 0;
         uint64_t acks_count = prng_between(&prng, 1, 12);
         for (uint64_t i = 0; i < acks_count; i++)
@@ -92,7 +92,7 @@ START_TEST(acknowledged_batches_survive_kill_9)
         uint32_t more = 0;
         while (read(fds[0], &more, sizeof(more)) == sizeof(more))
             acknowledged = more;
-        (void)close(fds[0]);
+        close(fds[0]);
         check_state(acknowledged);
     }
 }
@@ -111,7 +111,7 @@ START_TEST(open_waits_for_the_lock_of_a_killed_owner)
         if (fixture_try_open(0) == NULL)
             _exit(1);
         if (fork() == 0) {
-            (void)nanosleep(&moment, NULL);
+            nanosleep(&moment, NULL);
             _exit(0);
         }
         (void)!write(fds[1], "x", 1);
@@ -122,8 +122,8 @@ START_TEST(open_waits_for_the_lock_of_a_killed_owner)
     ck_assert_int_eq(kill(pid, SIGKILL), 0);
     ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
     disk_close(fixture_open());
-    (void)close(fds[0]);
-    (void)close(fds[1]);
+    close(fds[0]);
+    close(fds[1]);
 }
 END_TEST
 

@@ -3,6 +3,7 @@
 #include <lmdb.h>
 
 #include "base/prng.h"
+#include "base/text.h"
 #include "disk/salvage.h"
 #include "disk_fixture.h"
 
@@ -11,8 +12,8 @@
 
 static void record_of(int i, char key[static 32], char value[static 600])
 {
-    (void)snprintf(key, 32, "record-%04d", i);
-    (void)snprintf(value, 600, "%0*d", i % 500 + 1, i);
+    snprintf(key, 32, "record-%04d", i);
+    snprintf(value, 600, "%0*d", i % 500 + 1, i);
 }
 
 /* Creates a state with several commits, a free list and a value on overflow pages. */
@@ -88,7 +89,7 @@ START_TEST(a_file_of_another_format)
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         FILE *file = fopen(fixture_path("state.mdb"), "we");
         for (size_t j = 0; j < sizes[i]; j++)
-            (void)fputc((int)(j * 7 + i), file);
+            fputc((int)(j * 7 + i), file);
         ck_assert_int_eq(fclose(file), 0);
         must_be_corrupt("a foreign file");
     }
@@ -131,7 +132,7 @@ START_TEST(a_flipped_bit_in_the_structure)
         disk_close(disk);
         ck_assert_int_eq(pwrite(fd, &saved, 1, (off_t)at), 1);
     }
-    (void)close(fd);
+    close(fd);
 }
 END_TEST
 
@@ -148,7 +149,7 @@ START_TEST(whatever_lmdb_writes_is_accepted)
             char key[DISK_KEY_BYTES_MAX + 1];
             const int id = (int)(prng_next(&prng) % 1000);
             const size_t size_bytes = prng_next(&prng) % (id % 20 == 0 ? sizeof(value) : 2500);
-            (void)snprintf(key, sizeof(key), "%-*d", id % DISK_KEY_BYTES_MAX + 1, id);
+            TEXT_FORMAT(key, "%-*d", id % DISK_KEY_BYTES_MAX + 1, id);
             if (prng_next(&prng) % 10 < (round % 4 == 3 ? 10U : 3U))
                 disk_batch_delete(batch, DISK_OBJECTS, text_bytes(key));
             else
@@ -190,7 +191,7 @@ START_TEST(a_page_of_noise_anywhere)
         }
         ck_assert_int_eq(pwrite(fd, saved, PAGE_BYTES, (off_t)(page * PAGE_BYTES)), PAGE_BYTES);
     }
-    (void)close(fd);
+    close(fd);
     ck_assert_uint_gt(rejected_count, 20);
     struct disk *disk = fixture_open();
     ck_assert(is_as_it_was(disk));
@@ -210,7 +211,7 @@ START_TEST(one_changed_byte_of_a_value)
     const uint8_t *found = memmem(data, size_bytes, "one can find", 12);
     ck_assert_ptr_nonnull(found);
     ck_assert_int_eq(pwrite(fd, "O", 1, found - data), 1);
-    (void)close(fd);
+    close(fd);
     free(data);
     must_be_corrupt("a changed value");
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "failed verification"));
@@ -260,10 +261,10 @@ END_TEST
 START_TEST(an_interrupted_first_start)
 {
     FILE *file = fopen(fixture_path("state.mdb.new"), "we");
-    (void)fputs("half", file);
+    fputs("half", file);
     ck_assert_int_eq(fclose(file), 0);
     file = fopen(fixture_path("state.mdb-lock"), "we");
-    (void)fputs("garbage", file);
+    fputs("garbage", file);
     ck_assert_int_eq(fclose(file), 0);
     struct disk *disk = fixture_open();
     commit_one(disk, DISK_META, "a", "1");

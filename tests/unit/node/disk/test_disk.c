@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 
+#include "base/text.h"
 #include "disk_fixture.h"
 
 START_TEST(commits_survive_reopening)
@@ -129,7 +130,7 @@ START_TEST(a_directory_has_one_owner)
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_EXISTS);
     char pid[32];
-    (void)snprintf(pid, sizeof(pid), "process %ld", (long)getpid());
+    TEXT_FORMAT(pid, "process %ld", (long)getpid());
     ck_assert_msg(strstr(fixture_error.message, pid) != NULL, "%s", fixture_error.message);
     ck_assert(has(disk, DISK_META, "a", NULL));
     disk_close(disk);
@@ -149,7 +150,7 @@ START_TEST(unusable_directories_are_explained)
                   fixture_error.message);
     /* A missing directory is created, accessible only to its owner. */
     char path[128];
-    (void)snprintf(path, sizeof(path), "%s", fixture_path("new"));
+    TEXT_COPY(path, fixture_path("new"));
     config.path = path;
     ck_assert_int_eq(disk_open(&config, &disk, &fixture_error), 0);
     disk_close(disk);
@@ -188,8 +189,8 @@ START_TEST(a_backup_restores_the_state)
     struct disk *disk = fixture_open();
     char backup[128];
     char restored[128];
-    (void)snprintf(backup, sizeof(backup), "%s", fixture_path("backup"));
-    (void)snprintf(restored, sizeof(restored), "%s", fixture_path("restored"));
+    TEXT_COPY(backup, fixture_path("backup"));
+    TEXT_COPY(restored, fixture_path("restored"));
     commit_one(disk, DISK_OBJECTS, "a", "1");
     ck_assert_int_eq(disk_backup(disk, backup, NULL, &fixture_error), 0);
     ck_assert_int_eq(disk_backup(disk, backup, NULL, &fixture_error), -1);
@@ -216,7 +217,7 @@ static void *write_pairs(void *context)
         char value[16];
         struct error error = ERROR_INIT;
         struct disk_batch *batch = disk_batch_new();
-        (void)snprintf(value, sizeof(value), "%d", i);
+        TEXT_FORMAT(value, "%d", i);
         put_text(batch, DISK_PODS, "left", value);
         put_text(batch, DISK_PODS, "right", value);
         int result = disk_commit(disk, batch, &error);
@@ -236,7 +237,6 @@ static bool take_value(void *context, struct bytes key, struct bytes value)
 {
     struct pair *pair = context;
     char text[16] = "";
-    (void)key;
     memcpy(text, value.data, value.size_bytes);
     pair->values[pair->count++] = atoi(text);
     return true;
@@ -270,7 +270,7 @@ static bool file_has(const char *path, const char *text)
     static char data[1 << 22];
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t size_bytes = read(fd, data, sizeof(data));
-    (void)close(fd);
+    close(fd);
     ck_assert_int_gt(size_bytes, 0);
     return memmem(data, (size_t)size_bytes, text, strlen(text)) != NULL;
 }
@@ -290,7 +290,7 @@ START_TEST(an_edited_backup_contains_no_removed_data)
     disk_batch_delete(changes, DISK_META, text_bytes("large"));
     disk_batch_delete(changes, DISK_META, text_bytes("small"));
     const struct disk_edit edit = {.tables_emptied = 1U << DISK_PODS, .changes = changes};
-    (void)snprintf(file, sizeof(file), "%s", fixture_path("edited"));
+    TEXT_COPY(file, fixture_path("edited"));
     ck_assert_msg(disk_backup(disk, file, &edit, &fixture_error) == 0, "%s", fixture_error.message);
     disk_close(disk);
     disk_batch_free(changes);

@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <sys/mount.h>
 
+#include "base/text.h"
 #include "disk_fixture.h"
 #include "privileges.h"
 
@@ -13,7 +14,7 @@ static void fill_with_file(const char *name)
     int fd = open(fixture_path(name), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     while (write(fd, block, sizeof(block)) == (ssize_t)sizeof(block))
         continue;
-    (void)close(fd);
+    close(fd);
 }
 
 START_TEST(a_full_disk_loses_nothing)
@@ -67,7 +68,7 @@ START_TEST(small_changes_fit_a_full_disk)
     ck_assert_int_eq(mount("tmpfs", fixture_directory, "tmpfs", 0, "size=32m"), 0);
     struct disk *disk = fixture_open();
     for (int i = 0; i < 500; i++) {
-        (void)snprintf(key, sizeof(key), "object-%d", i);
+        TEXT_FORMAT(key, "object-%d", i);
         commit_one(disk, DISK_OBJECTS, key, "there");
     }
     ck_assert(!disk_is_low(disk));
@@ -77,7 +78,7 @@ START_TEST(small_changes_fit_a_full_disk)
             disk_close(disk);
             disk = fixture_open();
         }
-        (void)snprintf(key, sizeof(key), "object-%d", i);
+        TEXT_FORMAT(key, "object-%d", i);
         commit_one(disk, DISK_OBJECTS, key, "a tombstone that is longer than what was there");
     }
 

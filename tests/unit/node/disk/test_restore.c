@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <lmdb.h>
 
+#include "base/text.h"
 #include "disk_fixture.h"
 
 /* Creates a backup at fixture_path("backup"), and then changes the state. */
@@ -19,7 +20,7 @@ static void make_backup(void)
 static int restore(bool force, uint32_t emptied, const struct disk_batch *changes)
 {
     char file[128];
-    (void)snprintf(file, sizeof(file), "%s", fixture_path("backup"));
+    TEXT_COPY(file, fixture_path("backup"));
     const struct disk_restore options = {
         .file = file, .force = force, .edit = {.tables_emptied = emptied, .changes = changes}};
     fixture_error = ERROR_INIT;

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "grpc/socket.h"
 
 static uv_loop_t loop;
@@ -26,7 +27,6 @@ static bool is_done, cancels;
 static int echo(void *user, const char *method, struct bytes request, struct buf *response,
                 struct error *error)
 {
-    (void)user;
     if (strcmp(method, "/test/Echo") != 0)
         return error_set(error, ERROR_UNSUPPORTED, "100%% unknown\n");
     buf_append(response, request.data, request.size_bytes);
@@ -38,7 +38,7 @@ static void setup(void)
     strcpy(dir, "/tmp/shoal-grpc-XXXXXX");
     ck_assert(mkdtemp(dir) != NULL && uv_loop_init(&loop) == 0);
     address.sun_family = AF_UNIX;
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s/s", dir);
+    TEXT_FORMAT(address.sun_path, "%s/s", dir);
     server = NULL;
     received = BUF_INIT;
     messages_count = 0;
@@ -48,7 +48,7 @@ static void setup(void)
 static void teardown(void)
 {
     grpc_server_close(server);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     buf_fini(&received);
     (void)unlink(address.sun_path);
@@ -57,7 +57,6 @@ static void teardown(void)
 
 static void on_message(void *user, struct bytes message)
 {
-    (void)user;
     buf_append(&received, message.data, message.size_bytes);
     messages_count++;
     if (cancels)
@@ -67,7 +66,6 @@ static void on_message(void *user, struct bytes message)
 
 static void on_done(void *user, const struct error *error)
 {
-    (void)user;
     ck_assert(!is_done);
     result = error != NULL ? *error : ERROR_INIT;
     is_done = true;
@@ -83,7 +81,7 @@ static void begin(const char *method, struct bytes request, uint64_t timeout_ms)
 static void await_done(void)
 {
     while (!is_done)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
 }
 
 static void call_server(const char *method, struct bytes request)

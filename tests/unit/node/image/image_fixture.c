@@ -1,5 +1,6 @@
 #include "image_fixture.h"
 #include "base/architecture.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "privileges.h"
@@ -19,7 +20,6 @@ struct error fixture_error;
 
 static la_ssize_t write_piece(struct archive *archive, void *context, const void *data, size_t size)
 {
-    (void)archive;
     buf_append(context, data, size);
     return (la_ssize_t)size;
 }
@@ -193,7 +193,7 @@ void parcel_fini(struct parcel *parcel)
 
 void blob_name(const char *digest, char name[static 96])
 {
-    (void)snprintf(name, 96, "blobs/sha256/%s", digest_hex(digest));
+    snprintf(name, 96, "blobs/sha256/%s", digest_hex(digest));
 }
 
 static void add_blob(struct parcel *parcel, const void *data, size_t size_bytes,
@@ -285,13 +285,13 @@ struct made docker_archive(struct parcel *parcel, const struct recipe *recipe,
     struct buf manifest = BUF_INIT;
     struct buf config = make_config(recipe, &made);
     digest_of(config.data, config.size_bytes, made.config);
-    (void)snprintf(name, sizeof(name), "%s.json", digest_hex(made.config));
+    TEXT_FORMAT(name, "%s.json", digest_hex(made.config));
     parcel_add(parcel, name, config.data, config.size_bytes);
     buf_printf(&manifest, "[{\"Config\":\"%s\",\"RepoTags\":%s,\"Layers\":[", name, tags_json);
     for (size_t i = 0; i < recipe->layers_count; i++) {
         struct buf layer = packed(&recipe->layers[i], recipe->pack);
         digest_of(layer.data, layer.size_bytes, made.layer_blob);
-        (void)snprintf(name, sizeof(name), "%.12s%zu/layer.tar", digest_hex(made.layer_blob), i);
+        TEXT_FORMAT(name, "%.12s%zu/layer.tar", digest_hex(made.layer_blob), i);
         parcel_add(parcel, name, layer.data, layer.size_bytes);
         buf_printf(&manifest, "%s\"%s\"", i == 0 ? "" : ",", name);
         buf_fini(&layer);
@@ -311,9 +311,9 @@ const char *fixture_path(const char *format, ...)
     char tail[256];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(tail, sizeof(tail), format, arguments);
+    vsnprintf(tail, sizeof(tail), format, arguments);
     va_end(arguments);
-    (void)snprintf(path, sizeof(paths[0]), "%s/%s", fixture_dir, tail);
+    snprintf(path, sizeof(paths[0]), "%s/%s", fixture_dir, tail);
     return path;
 }
 
@@ -321,7 +321,7 @@ void fixture_remove(const char *name)
 {
     int fd = open(fixture_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_int_eq(dirtree_remove(fd, name), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 struct image_store *fixture_store(void)
@@ -340,7 +340,7 @@ int load_bytes(struct image_store *store, const struct buf *data,
     ck_assert_int_eq(fd_write_all(fd, data->data, data->size_bytes), 0);
     ck_assert_int_eq((int)lseek(fd, 0, SEEK_SET), 0);
     int result = image_store_load_fd(store, fd, options, ret_result, &fixture_error);
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
@@ -375,7 +375,7 @@ int count_entries(const char *path)
     ck_assert_ptr_nonnull(dir);
     while (readdir(dir) != NULL)
         count++;
-    (void)closedir(dir);
+    closedir(dir);
     return count - 2;
 }
 
@@ -394,7 +394,7 @@ char *read_text(const char *path)
     ck_assert_msg(fd >= 0, "cannot open %s", path);
     char *text = calloc(1, room_bytes);
     ck_assert_int_ge((int)fd_read_full(fd, text, room_bytes - 1), 0);
-    (void)close(fd);
+    close(fd);
     return text;
 }
 
@@ -404,7 +404,7 @@ static char run_dir[] = "/tmp/shoal-test-image-XXXXXX";
 static void set_up(void)
 {
     fixture_error = ERROR_INIT;
-    (void)snprintf(fixture_dir, sizeof(fixture_dir), "%s/XXXXXX", run_dir);
+    TEXT_FORMAT(fixture_dir, "%s/XXXXXX", run_dir);
     ck_assert_ptr_nonnull(mkdtemp(fixture_dir));
 }
 
@@ -420,7 +420,7 @@ static void tear_down(void)
 {
     int fd = open(run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_int_eq(dirtree_remove(fd, strrchr(fixture_dir, '/') + 1), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 int fixture_run(TCase *cases, const char *name)

@@ -11,6 +11,7 @@
 
 #include <linux/ptrace.h>
 
+#include "base/text.h"
 #include "image_fixture.h"
 
 static struct buf old_tar, new_tar;
@@ -111,11 +112,11 @@ static bool run_until(unsigned int deadly)
 static void check_contents(const struct image *image, const char *wanted)
 {
     char path[600];
-    (void)snprintf(path, sizeof(path), "%s/h", image->lowerdirs.items[0]);
+    TEXT_FORMAT(path, "%s/h", image->lowerdirs.items[0]);
     char *text = read_text(path);
     ck_assert_str_eq(text, wanted);
     free(text);
-    (void)snprintf(path, sizeof(path), "%s/etc/common", image->lowerdirs.items[1]);
+    TEXT_FORMAT(path, "%s/etc/common", image->lowerdirs.items[1]);
     text = read_text(path);
     ck_assert_str_eq(text, "c");
     free(text);

@@ -36,7 +36,7 @@ static int read_stream(const struct buf *data, const struct stream_limits *limit
     if (result < 0 && stream != NULL) /* Errors are sticky. */
         ck_assert_int_eq(stream_next(stream, &piece, &size_bytes, &fixture_error), -1);
     stream_free(stream);
-    (void)close(fd);
+    close(fd);
     return result;
 }
 
@@ -71,7 +71,7 @@ START_TEST(a_long_stream_reports_its_end_and_can_be_abandoned)
     for (size_t read_bytes = 0, size_bytes = 0; read_bytes < 3 << 19; read_bytes += size_bytes)
         ck_assert_int_eq(stream_next(stream, &piece, &size_bytes, &fixture_error), 0);
     stream_free(stream);
-    (void)close(fd);
+    close(fd);
     buf_fini(&out);
     buf_fini(&in);
     buf_fini(&data);
@@ -200,7 +200,7 @@ START_TEST(bombs_are_rejected_early)
     expect_error(-1, ERROR_LIMIT, "bomb");
     ck_assert_uint_le(total_bytes, STREAM_RATIO_FLOOR_BYTES);
     stream_free(stream);
-    (void)close(fd);
+    close(fd);
     buf_fini(&bomb);
     buf_fini(&frame);
     buf_fini(&zeros);
@@ -242,7 +242,7 @@ static long archive_size(const uint8_t *data, size_t size_bytes)
         total_bytes += (long)size_bytes;
     }
     stream_free(stream);
-    (void)close(fd);
+    close(fd);
     buf_fini(&file);
     return result < 0 ? -1 : total_bytes;
 }
@@ -288,7 +288,7 @@ START_TEST(a_pipe_that_trickles_is_read_whole)
                 _exit(1);
         _exit(0);
     }
-    (void)close(pipe_fds[1]);
+    close(pipe_fds[1]);
     struct stream *stream = NULL;
     const uint8_t *piece = NULL;
     size_t size_bytes = 1;
@@ -298,7 +298,7 @@ START_TEST(a_pipe_that_trickles_is_read_whole)
         total_bytes += size_bytes;
     ck_assert_uint_eq(total_bytes, data.size_bytes);
     stream_free(stream);
-    (void)close(pipe_fds[0]);
+    close(pipe_fds[0]);
     buf_fini(&gzip);
     buf_fini(&data);
 }

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "image/source.h"
 #include "image_fixture.h"
 
@@ -14,7 +15,7 @@ static void mount_disk(unsigned int kibibytes, unsigned int inodes)
 {
     char options[64];
     (void)mkdir(fixture_path("store"), 0700);
-    (void)snprintf(options, sizeof(options), "size=%uk,nr_inodes=%u", kibibytes, inodes);
+    TEXT_FORMAT(options, "size=%uk,nr_inodes=%u", kibibytes, inodes);
     ck_assert_int_eq(mount("tmpfs", fixture_path("store"), "tmpfs", 0, options), 0);
 }
 
@@ -100,8 +101,6 @@ static int get_manifest(void *context, const struct image_reference *reference, 
 {
     const struct made *made = context;
     const struct buf *manifest = find_remote(made->manifest);
-    (void)reference;
-    (void)error;
     buf_append(text, manifest->data, manifest->size_bytes);
     return 0;
 }
@@ -111,8 +110,6 @@ static int get_blob(void *context, const struct image_reference *reference, cons
                     struct error *error)
 {
     const struct buf *blob = find_remote(digest);
-    (void)context;
-    (void)reference;
     ck_assert_uint_eq(blob->size_bytes, size_bytes);
     return sink->write(sink->context, blob->data + offset_bytes, size_bytes - offset_bytes, error);
 }
@@ -180,7 +177,7 @@ START_TEST(a_full_disk_keeps_existing_images)
             ;
         /* The space is free again before the upload ends. */
         must_load(store, make_image(50000, "web:1"));
-        (void)close(fd);
+        close(fd);
         expect_error(image_load_finish(load, &result, &fixture_error), ERROR_NO_SPACE,
                      "No space left");
     }
@@ -201,7 +198,7 @@ static void fill_disk(void)
     while (write(fd, piece, sizeof(piece)) > 0)
         ;
     ck_assert_int_eq(errno, ENOSPC);
-    (void)close(fd);
+    close(fd);
 }
 
 START_TEST(images_are_removed_from_a_full_disk)

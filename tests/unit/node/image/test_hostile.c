@@ -2,6 +2,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "image_fixture.h"
 
 static struct buf layer;
@@ -111,16 +112,16 @@ static struct buf altered(const char *which, const char *from, const char *to, b
     struct made made =
         docker ? docker_archive(&parcel, &recipe, "[\"web:1\"]") : oci_layout(&parcel, &recipe);
     if (which[0] == 'C' && docker)
-        (void)snprintf(name, sizeof(name), "%s.json", digest_hex(made.config));
+        TEXT_FORMAT(name, "%s.json", digest_hex(made.config));
     else if (which[0] == 'L' && docker)
-        (void)snprintf(name, sizeof(name), "%.12s0/layer.tar", digest_hex(made.layer_blob));
+        TEXT_FORMAT(name, "%.12s0/layer.tar", digest_hex(made.layer_blob));
     else if (which[1] == '\0')
         blob_name(which[0] == 'C'   ? made.config
                   : which[0] == 'M' ? made.manifest
                                     : made.layer_blob,
                   name);
     else
-        (void)snprintf(name, sizeof(name), "%s", which);
+        TEXT_COPY(name, which);
     struct buf *data = parcel_find(&parcel, name);
     if (from == NULL) {
         parcel_drop(&parcel, name);
@@ -270,7 +271,7 @@ START_TEST(a_wrong_diff_id_is_rejected_even_for_a_stored_layer)
     blob_name(made.config, name);
     struct buf *config = parcel_find(&good, name);
     char size_text[8];
-    (void)snprintf(size_text, sizeof(size_text), "%zu", config->size_bytes);
+    TEXT_FORMAT(size_text, "%zu", config->size_bytes);
     ck_assert_uint_eq(strspn(size_at, "0123456789"), strlen(size_text));
     memcpy(size_at, size_text, strlen(size_text));
     parcel_add(&lie, name, config->data, config->size_bytes);
@@ -279,11 +280,10 @@ START_TEST(a_wrong_diff_id_is_rejected_even_for_a_stored_layer)
     blob_name(digest, name);
     parcel_add(&lie, name, text, strlen(text));
     char index[512];
-    (void)snprintf(
-        index, sizeof(index),
-        "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":"
-        "\"application/vnd.oci.image.manifest.v1+json\",\"digest\":\"%s\",\"size\":%zu}]}",
-        digest, strlen(text));
+    TEXT_FORMAT(index,
+                "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":"
+                "\"application/vnd.oci.image.manifest.v1+json\",\"digest\":\"%s\",\"size\":%zu}]}",
+                digest, strlen(text));
     parcel_add(&lie, "index.json", index, strlen(index));
     struct buf tar = parcel_tar(&lie);
     expect_rejected(store, &tar, ERROR_CORRUPT, "the configuration has diff ID");
@@ -357,13 +357,12 @@ START_TEST(deeply_nested_indexes_are_rejected)
         digest_of(text, size_bytes, digest);
         blob_name(digest, name);
         parcel_add(&parcel, name, text, size_bytes);
-        (void)snprintf(
-            text, sizeof(text),
-            "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":"
-            "\"application/vnd.oci.image.index.v1+json\",\"digest\":\"%s\",\"size\":%zu},"
-            "{\"mediaType\":\"application/vnd.oci.image.index.v1+json\",\"digest\":"
-            "\"%s\",\"size\":%zu}]}",
-            digest, size_bytes, digest, size_bytes);
+        TEXT_FORMAT(text,
+                    "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":"
+                    "\"application/vnd.oci.image.index.v1+json\",\"digest\":\"%s\",\"size\":%zu},"
+                    "{\"mediaType\":\"application/vnd.oci.image.index.v1+json\",\"digest\":"
+                    "\"%s\",\"size\":%zu}]}",
+                    digest, size_bytes, digest, size_bytes);
     }
     parcel_add(&parcel, "index.json", text, strlen(text));
     struct buf tar = parcel_tar(&parcel);

@@ -41,8 +41,8 @@ static int unpack(struct buf tar)
     int result = layer_unpack(fd, digest, dir_fd, &directories, &limits, NULL, &bytes_left, &info,
                               &warnings, &fixture_error);
     buf_fini(&directories.implied);
-    (void)close(dir_fd);
-    (void)close(fd);
+    close(dir_fd);
+    close(fd);
     buf_fini(&tar);
     return result;
 }
@@ -160,7 +160,7 @@ START_TEST(the_diff_id_covers_the_whole_uncompressed_tar)
     unsigned char raw[32];
     ck_assert_int_eq(EVP_Digest(tar.data, tar.size_bytes, raw, NULL, EVP_sha256(), NULL), 1);
     for (size_t i = 0; i < sizeof(raw); i++)
-        (void)snprintf(wanted + 7 + 2 * i, 3, "%02x", raw[i]);
+        snprintf(wanted + 7 + 2 * i, 3, "%02x", raw[i]);
     must_unpack(packed(&tar, PACK_GZIP));
     ck_assert_str_eq(info.diff_id, wanted);
     mem_free(text);

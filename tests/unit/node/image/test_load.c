@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "image/namespace.h"
 #include "image/sharing.h"
 #include "image_fixture.h"
@@ -53,7 +54,7 @@ static void expect_usual_image(struct image_store *store, const char *reference,
     ck_assert_str_eq(image->config.architecture, ARCHITECTURE);
     ck_assert_uint_eq(image->lowerdirs.count, 2);
     char path[600];
-    (void)snprintf(path, sizeof(path), "%s/etc/os", image->lowerdirs.items[0]);
+    TEXT_FORMAT(path, "%s/etc/os", image->lowerdirs.items[0]);
     char *text = read_text(path);
     ck_assert_str_eq(text, "two"); /* The top layer comes first. */
     free(text);
@@ -125,10 +126,10 @@ START_TEST(docker_links_between_equal_layers_are_followed)
     (void)docker_archive(&parcel, &recipe, "[\"links\"]");
     char digest[IMAGE_DIGEST_BYTES_MAX];
     digest_of(same[0].data, same[0].size_bytes, digest);
-    (void)snprintf(name, sizeof(name), "%.12s2/layer.tar", digest_hex(digest));
+    TEXT_FORMAT(name, "%.12s2/layer.tar", digest_hex(digest));
     parcel_drop(&parcel, name);
     char target[96];
-    (void)snprintf(target, sizeof(target), "../%.12s0/layer.tar", digest_hex(digest));
+    TEXT_FORMAT(target, "../%.12s0/layer.tar", digest_hex(digest));
     parcel_add_link(&parcel, name, target);
     must_load(store, parcel_tar(&parcel));
     struct image *image = must_find(store, "links");
@@ -154,9 +155,9 @@ START_TEST(hybrid_docker_archives_keep_both_sets_of_names)
     recipe.ref_name = "1";
     struct made made = oci_layout(&parcel, &recipe);
     blob_name(made.config, config_name);
-    (void)snprintf(manifest, sizeof(manifest),
-                   "[{\"Config\":\"%s\",\"RepoTags\":[\"full:1\",\"other:2\"],\"Layers\":[]}]",
-                   config_name);
+    TEXT_FORMAT(manifest,
+                "[{\"Config\":\"%s\",\"RepoTags\":[\"full:1\",\"other:2\"],\"Layers\":[]}]",
+                config_name);
     parcel_add(&parcel, "manifest.json", manifest, strlen(manifest));
     must_load(store, parcel_tar(&parcel));
     expect_usual_image(store, "full:1", &made);
@@ -180,7 +181,7 @@ START_TEST(a_link_cannot_smuggle_in_files)
     char target[200];
     blob_name(made.config, name);
     struct buf *config = parcel_find(&parcel, name);
-    (void)snprintf(target, sizeof(target), "%s", fixture_path("outside"));
+    TEXT_COPY(target, fixture_path("outside"));
     FILE *outside = fopen(target, "w");
     ck_assert_uint_eq(fwrite(config->data, 1, config->size_bytes, outside), config->size_bytes);
     ck_assert_int_eq(fclose(outside), 0);
@@ -449,7 +450,7 @@ START_TEST(the_platform_is_chosen_from_an_index)
     expect_usual_image(store, "multi:1", &made[1]);
     /* The index digest also finds it, as in multi@sha256:<index>. */
     char text[IMAGE_REFERENCE_BYTES_MAX];
-    (void)snprintf(text, sizeof(text), "multi:1@%s", index_digest);
+    TEXT_FORMAT(text, "multi:1@%s", index_digest);
     expect_usual_image(store, text, &made[1]);
     options.architecture = "s390x";
     ck_assert_int_eq(load_bytes(store, &tar, &options, &result), 0);
@@ -583,10 +584,10 @@ START_TEST(an_upload_is_streamed)
         ck_assert_int_eq(fd_write_all(fd, tar.data + i, size), 0);
         ck_assert_int_eq(fd_write_all(other_fd, tar.data + i, size), 0);
     }
-    (void)close(other_fd);
+    close(other_fd);
     image_load_abort(other); /* Its archive is complete, but is not loaded. */
     ck_assert_int_eq(count_entries(fixture_path("store/blobs/sha256")), 0);
-    (void)close(fd);
+    close(fd);
     ck_assert_msg(image_load_finish(load, &result, &fixture_error) == 0, "%s",
                   fixture_error.message);
     ck_assert_str_eq(result.references.items[0], "shoal.example/up:1");
@@ -597,12 +598,12 @@ START_TEST(an_upload_is_streamed)
     ck_assert_int_eq(image_load_begin(store, &options, &load, &fd, &fixture_error), 0);
     while (send(fd, tar.data, tar.size_bytes, MSG_NOSIGNAL) > 0)
         ;
-    (void)close(fd);
+    close(fd);
     expect_error(image_load_finish(load, &result, &fixture_error), ERROR_LIMIT, "1000 bytes");
     /* A truncated upload. */
     ck_assert_int_eq(image_load_begin(store, NULL, &load, &fd, &fixture_error), 0);
     ck_assert_int_eq(fd_write_all(fd, tar.data, tar.size_bytes / 2), 0);
-    (void)close(fd);
+    close(fd);
     expect_error(image_load_finish(load, &result, &fixture_error), ERROR_CORRUPT, "truncated");
     ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
     image_store_close(store);
@@ -622,7 +623,7 @@ START_TEST(an_archive_may_hold_several_images)
     buf_append_text(&index, "{\"schemaVersion\":2,\"manifests\":[");
     for (size_t i = 0; i < 2; i++) {
         char settings[64];
-        (void)snprintf(settings, sizeof(settings), "{\"User\":\"%zu\"}", i);
+        TEXT_FORMAT(settings, "{\"User\":\"%zu\"}", i);
         recipe.settings = settings;
         made[i] = oci_add(&parcel, &recipe);
         buf_printf(&index,

@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "image_fixture.h"
 
 static void mount_image(const struct image *image)
@@ -144,7 +145,7 @@ START_TEST(sixty_layers_fit_into_a_mount)
     struct parcel parcel = {.count = 0};
     for (size_t i = 0; i < COUNT(layers); i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "f%zu", i);
+        TEXT_FORMAT(name, "f%zu", i);
         layers[i] = MAKE_TAR(FILE_OF(name, name));
     }
     struct image_store *store = fixture_store();

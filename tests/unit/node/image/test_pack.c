@@ -21,7 +21,7 @@ static void make_file(const char *name, const char *text, mode_t mode)
     ck_assert_int_ge(fd, 0);
     ck_assert_int_eq(fd_write_all(fd, text, strlen(text)), 0);
     ck_assert_int_eq(fchmod(fd, mode), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 static void make_upper(void)
@@ -54,7 +54,7 @@ static int make(int *ret_fd, struct image_created_layer *ret_layer)
     int dir_fd = open(fixture_path("upper"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     *ret_fd = memfd_create("layer", MFD_CLOEXEC);
     int result = image_create_layer(dir_fd, *ret_fd, ret_layer, &fixture_error);
-    (void)close(dir_fd);
+    close(dir_fd);
     return result;
 }
 
@@ -79,8 +79,8 @@ START_TEST(a_tree_round_trips)
     int dir_fd = open(fixture_path("fs"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_msg(image_unpack_archive(fd, dir_fd, NULL, &fixture_error) == 0, "%s",
                   fixture_error.message);
-    (void)close(dir_fd);
-    (void)close(fd);
+    close(dir_fd);
+    close(fd);
     ck_assert_uint_eq(status_of("etc").st_mode, S_IFDIR | 0750);
     ck_assert_int_eq(status_of("etc/\xc3\xa4 b").st_size, 4);
     struct stat program = status_of("program");
@@ -115,8 +115,8 @@ START_TEST(the_same_tree_is_the_same_layer)
     ck_assert_int_eq(lseek(fds[0], 0, SEEK_SET), 0);
     ck_assert_int_eq(layer_diff_id(fds[0], &limits, NULL, diff_id, &fixture_error), 0);
     ck_assert_str_eq(diff_id, layers[0].diff_id);
-    (void)close(fds[0]);
-    (void)close(fds[1]);
+    close(fds[0]);
+    close(fds[1]);
 }
 END_TEST
 
@@ -128,7 +128,7 @@ START_TEST(overlayfs_redirects_are_rejected)
     ck_assert_int_eq(setxattr(fixture_path("upper/new"), "trusted.overlay.redirect", "/old", 4, 0),
                      0);
     expect_error(make(&fd, &layer), ERROR_UNSUPPORTED, "/new: overlayfs has redirect_dir");
-    (void)close(fd);
+    close(fd);
 }
 END_TEST
 
@@ -139,7 +139,7 @@ START_TEST(an_attribute_name_is_never_altered)
     make_upper();
     ck_assert_int_eq(setxattr(fixture_path("upper/new"), "user.a b", "", 0, 0), 0);
     expect_error(make(&fd, &layer), ERROR_UNSUPPORTED, "/new: the name of an extended attribute");
-    (void)close(fd);
+    close(fd);
 }
 END_TEST
 
@@ -149,7 +149,7 @@ START_TEST(non_archives_are_rejected)
     ck_assert(!image_is_archive(fd));
     ck_assert_int_eq(fd_write_all(fd, "#!/bin/sh\necho\n", 15), 0);
     ck_assert(!image_is_archive(fd));
-    (void)close(fd);
+    close(fd);
 }
 END_TEST
 

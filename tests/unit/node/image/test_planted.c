@@ -49,7 +49,6 @@ static int exceed_budget(struct worker_task *task, struct error *error)
 
 static int crash(struct worker_task *task, struct error *error)
 {
-    (void)error;
     (void)mkdirat(task->directory_fd, "half", 0755);
     _exit(0);
 }
@@ -179,7 +178,6 @@ static const struct buf *blob_of(const char *digest)
 static int get_manifest(void *context, const struct image_reference *reference, struct buf *text,
                         struct error *error)
 {
-    (void)context, (void)reference, (void)error;
     buf_append(text, blob_of(made.manifest)->data, made.manifest_bytes);
     return 0;
 }
@@ -188,7 +186,6 @@ static int get_blob(void *context, const struct image_reference *reference, cons
                     uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                     struct error *error)
 {
-    (void)context, (void)reference, (void)offset_bytes;
     return sink->write(sink->context, blob_of(digest)->data, size_bytes, error);
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "image/repair.h"
 #include "image_fixture.h"
 
@@ -43,7 +44,6 @@ static const struct buf *find_blob(const char *digest)
 static int get_manifest(void *context, const struct image_reference *reference, struct buf *text,
                         struct error *error)
 {
-    (void)context;
     const struct buf *found =
         find_blob(reference->digest[0] != '\0' ? reference->digest : registry.manifest);
     if (found == NULL)
@@ -66,9 +66,6 @@ static int get_blob(void *context, const struct image_reference *reference, cons
                     uint64_t announced_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                     struct error *error)
 {
-    (void)context;
-    (void)reference;
-    (void)announced_bytes;
     enum fault fault = next_fault(digest);
     const struct buf *blob = find_blob(digest);
     if (blob == NULL || fault == FAULT_REJECTS)
@@ -98,7 +95,6 @@ static int get_blob(void *context, const struct image_reference *reference, cons
 
 static bool doubt(void *context, const char *digest)
 {
-    (void)context;
     ck_assert_str_eq(digest, registry.fault_digest);
     return true;
 }
@@ -144,7 +140,7 @@ static void publish(enum pack pack)
 static void set_fault(enum fault fault, const char *digest, int count)
 {
     registry.fault = fault;
-    (void)snprintf(registry.fault_digest, sizeof(registry.fault_digest), "%s", digest);
+    TEXT_COPY(registry.fault_digest, digest);
     registry.faults_left = count;
 }
 
@@ -156,14 +152,12 @@ static struct {
 
 static bool guard_reuse(void *context, const char *digest, const char *diff_id)
 {
-    (void)context, (void)digest, (void)diff_id;
     return guard.reuses;
 }
 
 static int guard_blob(void *context, const struct image_reference *reference,
                       const struct image_verified_blob *blob, struct error *error)
 {
-    (void)context, (void)reference;
     atomic_fetch_add(blob->is_received ? &guard.received_count : &guard.stored_count, 1);
     return guard.denies && blob->diff_id != NULL ? error_set(error, ERROR_DENIED, "unproven") : 0;
 }
@@ -212,7 +206,7 @@ static void rot(const char *path)
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     ck_assert(fstat(fd, &before) == 0 && pwrite(fd, "!", 1, before.st_size / 2) == 1);
     ck_assert_int_eq(futimens(fd, (struct timespec[]){before.st_atim, before.st_mtim}), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 static bool passes_check(struct image_store *store, bool checks)
@@ -237,7 +231,7 @@ START_TEST(a_damaged_layer_is_replaced)
     struct image *image = must_find(store, NAME);
     ck_assert_int_eq(image_store_pin(store, "pod", image->id, &fixture_error), 0);
     ck_assert_int_eq(chdir(image->lowerdirs.items[0]), 0); /* Like the mount of a running pod. */
-    (void)snprintf(blob, sizeof(blob), "../../../blobs/sha256/%s", registry.made.layer_blob + 7);
+    TEXT_FORMAT(blob, "../../../blobs/sha256/%s", registry.made.layer_blob + 7);
     if (_i == ROT || _i == ROT_IN_BLOB_TOO)
         rot("etc/os");
     if (_i == ROT_IN_BLOB_TOO)
@@ -310,7 +304,7 @@ START_TEST(an_image_is_pulled_with_every_compression)
     ck_assert_uint_eq(image->lowerdirs.count, 3);
     ck_assert(image->is_pulled);
     char path[600];
-    (void)snprintf(path, sizeof(path), "%s/a", image->lowerdirs.items[1]);
+    TEXT_FORMAT(path, "%s/a", image->lowerdirs.items[1]);
     char *text = read_text(path);
     ck_assert_str_eq(text, "upper");
     free(text);
@@ -327,7 +321,6 @@ END_TEST
 
 static int refuse(void *context, const char *id, struct error *error)
 {
-    (void)context;
     return error_set(error, ERROR_DENIED, "%s", id);
 }
 
@@ -497,7 +490,6 @@ static bool has_write_failed;
 int __wrap_syncfs(int fd);
 int __wrap_syncfs(int fd)
 {
-    (void)fd;
     if (!has_write_failed)
         return 0;
     has_write_failed = false;
@@ -528,7 +520,7 @@ START_TEST(a_failed_sync_fails_all_unfinished_work_and_keeps_stored_images)
     must_load(store, other_archive());
     ck_assert_int_eq(image_load_begin(store, NULL, &load, &fd, &fixture_error), 0);
     ck_assert_int_eq(write(fd, tar.data, tar.size_bytes), (ssize_t)tar.size_bytes);
-    (void)close(fd);
+    close(fd);
     publish(PACK_GZIP);
     has_write_failed = true;
     expect_error(pull(store, NAME), ERROR_IO, "cannot sync");
@@ -599,8 +591,8 @@ START_TEST(an_older_index_does_not_delete_the_files_of_a_running_pod)
     ck_assert_int_eq(image_store_unpin(store, "pod", &fixture_error), 0);
     ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
     ck_assert_int_eq(faccessat(layer_fd, "other", F_OK, 0), -1);
-    (void)close(layer_fd);
-    (void)close(store_fd);
+    close(layer_fd);
+    close(store_fd);
     image_free(image);
     image_store_close(store);
 }
@@ -631,7 +623,7 @@ START_TEST(concurrent_pulls_share_downloads)
     publish(PACK_GZIP);
     for (size_t i = 0; i < COUNT(pullers); i++) {
         pullers[i] = (struct puller){.store = store};
-        (void)snprintf(pullers[i].name, sizeof(pullers[i].name), "web:%zu", i);
+        TEXT_FORMAT(pullers[i].name, "web:%zu", i);
         ck_assert_int_eq(pthread_create(&threads[i], NULL, pull_in_thread, &pullers[i]), 0);
     }
     for (int i = 0; i < 20; i++) /* Garbage collection must not disturb the pulls. */
@@ -659,7 +651,6 @@ static int get_blob_and_stall(void *context, const struct image_reference *refer
                               const char *digest, uint64_t size_bytes, uint64_t offset_bytes,
                               const struct image_sink *sink, struct error *error)
 {
-    (void)reference, (void)offset_bytes;
     ck_assert_int_eq(sink->write(sink->context, find_blob(digest)->data, size_bytes - 1, error), 0);
     if (stall.meanwhile != NULL)
         stall.meanwhile(context);
@@ -669,7 +660,6 @@ static int get_blob_and_stall(void *context, const struct image_reference *refer
 
 static bool is_stall_relayed(void *context, const char *digest)
 {
-    (void)context, (void)digest;
     return stall.is_relayed;
 }
 
@@ -794,7 +784,7 @@ START_TEST(a_blob_can_be_served_to_peers)
         image_store_fetch(store, NAME, digest, size_bytes, &source, &progress, &fixture_error), 0);
     ck_assert_int_eq(image_store_blob(store, digest, &fd), IMAGE_BLOB_COMPLETE);
     ck_assert_int_eq(lseek(fd, 0, SEEK_END), (off_t)size_bytes);
-    (void)close(fd);
+    close(fd);
     expect_objects(1, 0);
     ck_assert_int_eq(image_store_clean(store, &fixture_error), 0);
     expect_objects(0, 0);

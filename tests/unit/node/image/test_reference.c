@@ -1,4 +1,5 @@
 /* Tests the parsing and normalization of image references. */
+#include "base/text.h"
 #include "image_fixture.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -87,9 +88,9 @@ START_TEST(bad_names_are_explained)
     text[256] = 'a';
     text[599] = '\0';
     expect_error(image_reference_parse(text, &reference, &fixture_error), ERROR_INVALID, "longer");
-    (void)snprintf(text, sizeof(text), "a:%0129d", 1);
+    TEXT_FORMAT(text, "a:%0129d", 1);
     expect_error(image_reference_parse(text, &reference, &fixture_error), ERROR_INVALID, "tag");
-    (void)snprintf(text, sizeof(text), "a:%0128d", 1);
+    TEXT_FORMAT(text, "a:%0128d", 1);
     ck_assert_int_eq(image_reference_parse(text, &reference, &fixture_error), 0);
 }
 END_TEST

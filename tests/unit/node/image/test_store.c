@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "image_fixture.h"
 #include "os/file.h"
 
@@ -136,8 +137,7 @@ START_TEST(damaged_contents_are_reported_and_repaired_by_a_reload)
     static const char *const lost[] = {"", "/fs"};
     for (size_t i = 0; i < COUNT(lost); i++) {
         char layer[128];
-        (void)snprintf(layer, sizeof(layer), "store/layers/%s%s", digest_hex(made.diff_id),
-                       lost[i]);
+        TEXT_FORMAT(layer, "store/layers/%s%s", digest_hex(made.diff_id), lost[i]);
         fixture_remove(layer);
         expect_error(image_store_find(store, "web:1", &image, &fixture_error), ERROR_CORRUPT,
                      "is missing from the store");
@@ -292,12 +292,12 @@ START_TEST(many_pins_stay_sorted)
     struct made made = load_image(store, "web:1");
     for (unsigned int i = 0; i < 300; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "pod-%u", i * 7919 % 300);
+        TEXT_FORMAT(name, "pod-%u", i * 7919 % 300);
         ck_assert_int_eq(image_store_pin(store, name, made.config, &fixture_error), 0);
     }
     for (unsigned int i = 0; i < 300; i += 3) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "pod-%u", i);
+        TEXT_FORMAT(name, "pod-%u", i);
         ck_assert_int_eq(image_store_unpin(store, name, &fixture_error), 0);
     }
     struct image_strings pins;
@@ -361,7 +361,7 @@ START_TEST(threads_may_load_find_pin_and_collect_at_once)
     for (size_t i = 0; i < 3; i++) {
         struct parcel parcel = {.count = 0};
         char name[16];
-        (void)snprintf(name, sizeof(name), "web:%zu", i);
+        TEXT_FORMAT(name, "web:%zu", i);
         struct buf layers[2] = {MAKE_TAR(FILE_OF("common", "c")), MAKE_TAR(FILE_OF("name", name))};
         struct recipe recipe = {.layers = layers, .layers_count = 2, .ref_name = name};
         (void)oci_layout(&parcel, &recipe);

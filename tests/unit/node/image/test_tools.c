@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "image_fixture.h"
 
 static void shell(const char *script)
@@ -24,7 +25,7 @@ static void shell(const char *script)
 static bool have(const char *tool)
 {
     char command[64];
-    (void)snprintf(command, sizeof(command), "command -v %s >/dev/null", tool);
+    TEXT_FORMAT(command, "command -v %s >/dev/null", tool);
     return system(command) == 0;
 }
 
@@ -58,10 +59,10 @@ static void expect_web(struct image_store *store, const char *reference)
                   fixture_error.message);
     ck_assert_uint_eq(user.uid, 80);
     ck_assert_uint_eq(user.gid, 81);
-    (void)snprintf(path, sizeof(path), "%s/bin/tool", image->lowerdirs.items[2]);
+    TEXT_FORMAT(path, "%s/bin/tool", image->lowerdirs.items[2]);
     ck_assert_int_eq(stat(path, &status), 0);
     ck_assert_uint_eq(status.st_mode & 07777, 04755);
-    (void)snprintf(path, sizeof(path), "%s/etc/low", image->lowerdirs.items[0]);
+    TEXT_FORMAT(path, "%s/etc/low", image->lowerdirs.items[0]);
     ck_assert_int_eq(lstat(path, &status), 0);
     ck_assert(S_ISCHR(status.st_mode));
     image_free(image);
@@ -72,7 +73,7 @@ static int load_file(struct image_store *store, const char *file, struct image_l
     int fd = open(fixture_path("%s", file), O_RDONLY | O_CLOEXEC);
     ck_assert_int_ge(fd, 0);
     int verdict = image_store_load_fd(store, fd, NULL, result, &fixture_error);
-    (void)close(fd);
+    close(fd);
     return verdict;
 }
 
@@ -139,7 +140,7 @@ END_TEST
 int main(void)
 {
     if (!have("umoci") || !have("skopeo") || !have("zstd")) {
-        (void)fprintf(stderr, "needs umoci, skopeo and zstd\n");
+        fprintf(stderr, "needs umoci, skopeo and zstd\n");
         return 77;
     }
     TCase *cases = tcase_create("tools");

@@ -1,6 +1,7 @@
 /* Tests the storage of source volumes. tests/unit/node/source adds a real server. */
 #include <unistd.h>
 
+#include "base/text.h"
 #include "image/tree.h"
 #include "image_fixture.h"
 
@@ -23,7 +24,6 @@ struct sender {
 
 static uint64_t locate(void *context, const struct image_tree_transfer *transfer)
 {
-    (void)transfer;
     return ((struct sender *)context)->node;
 }
 
@@ -46,7 +46,6 @@ static int send_file(void *context, struct image_tree_transfer *transfer, struct
 
 static int proceed(void *context, struct error *error)
 {
-    (void)context, (void)error;
     return 0;
 }
 
@@ -77,8 +76,7 @@ static ino_t expect_model(const char *name)
 {
     struct stat status;
     struct image *image = must_find(trees, name);
-    snprintf(model_path, sizeof(model_path), "%s/" IMAGE_TREE_DIRECTORY "/a/model",
-             image->lowerdirs.items[0]);
+    TEXT_FORMAT(model_path, "%s/" IMAGE_TREE_DIRECTORY "/a/model", image->lowerdirs.items[0]);
     char *text = read_text(model_path);
     ck_assert_str_eq(text, "weights");
     ck_assert(image_has_tree(image));

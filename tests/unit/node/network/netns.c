@@ -13,6 +13,7 @@
 #include <netlink/netlink.h>
 
 #include "../../../../src/node/network/nft_internal.h"
+#include "base/text.h"
 
 static int here(void)
 {
@@ -80,7 +81,7 @@ void netns_attach(struct podnet *podnet, int netns, unsigned number,
     char id[33];
     struct address any = {.port = 0};
     struct error error = ERROR_INIT;
-    snprintf(id, sizeof(id), "%032x", number);
+    TEXT_FORMAT(id, "%032x", number);
     const struct podnet_pod pod = {.id = id, .ports = ports, .ports_count = ports_count};
     ck_assert_msg(podnet_attach(podnet, netns, &pod, &any, ret_address, &error) == 0, "%s",
                   error.message);

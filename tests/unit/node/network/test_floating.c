@@ -51,7 +51,7 @@ static struct podnet_address find(uint32_t ip)
 static void await_prefix(uint32_t ip, uint8_t prefix_bits)
 {
     while (find(ip).prefix_bits != prefix_bits)
-        (void)usleep(20000);
+        usleep(20000);
 }
 
 START_TEST(a_link_counts_only_while_it_has_a_carrier)
@@ -103,7 +103,7 @@ START_TEST(the_holder_responds_to_a_probe)
     const struct podnet_address own = find(OWN_IP);
     ck_assert(!sighting.is_announcement && sighting.index == other.index);
     ck_assert_mem_eq(sighting.mac, own.mac, sizeof(own.mac));
-    (void)close(wait.fd);
+    close(wait.fd);
 }
 END_TEST
 
@@ -125,7 +125,7 @@ START_TEST(a_frontend_applies_only_on_the_holder_and_precedes_host_ports)
     ck_assert(netns_is_unreachable(-1, &floating, 8080));
     ck_assert_int_eq(podnet_hold_address(podnet, lan, FLOATING_IP, LONG_S, &error), 0);
     ck_assert_int_eq(netns_connect(-1, &floating, 8080), 0);
-    (void)close(listener);
+    close(listener);
 }
 END_TEST
 

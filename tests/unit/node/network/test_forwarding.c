@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "netns.h"
 #include "network/firewall_advice.h"
 
@@ -24,14 +25,13 @@ static void run_in(int netns, const char *command)
 static void plug(const struct fixture *fixture, int host, const char *link, int number)
 {
     char command[256];
-    snprintf(command, sizeof(command),
-             "ip link add name %s up type veth peer name eth0 netns /proc/%d/fd/%d", link, getpid(),
-             host);
+    TEXT_FORMAT(command, "ip link add name %s up type veth peer name eth0 netns /proc/%d/fd/%d",
+                link, getpid(), host);
     run_in(fixture->node, command);
-    snprintf(command, sizeof(command),
-             "ip link set eth0 up && ip address add 10.%d.0.2/24 dev eth0 && "
-             "ip route add default via 10.%d.0.1",
-             number, number);
+    TEXT_FORMAT(command,
+                "ip link set eth0 up && ip address add 10.%d.0.2/24 dev eth0 && "
+                "ip route add default via 10.%d.0.1",
+                number, number);
     run_in(host, command);
 }
 

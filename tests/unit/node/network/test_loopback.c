@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <poll.h>
 
+#include "base/text.h"
 #include "netns.h"
 
 #define HOST_PORT    8080 /* Published by the pod. */
@@ -51,10 +52,10 @@ static void route_loopback(int netns, const struct address *gateway)
 {
     char ip[INET_ADDRSTRLEN], command[256];
     inet_ntop(AF_INET, gateway->ip + 12, ip, sizeof(ip));
-    (void)snprintf(command, sizeof(command),
-                   "nft flush ruleset && ip address flush dev lo && ip address add 127.0.0.2/32 "
-                   "dev lo && ip route add 127.0.0.0/8 via %s",
-                   ip);
+    TEXT_FORMAT(command,
+                "nft flush ruleset && ip address flush dev lo && ip address add 127.0.0.2/32 "
+                "dev lo && ip route add 127.0.0.0/8 via %s",
+                ip);
     route_localnet(netns);
     run(netns, command);
 }

@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 
+#include "base/text.h"
 #include "netns.h"
 #include "network/metadata.h"
 #include "network/ports.h"
@@ -71,8 +72,7 @@ START_TEST(only_allowed_tenants_reach_the_metadata_service)
     const int host = _i / 2 == 0 ? fixture.world : fixture.node, allowed = netns_new(),
               next = netns_new();
     netns_enter(host);
-    (void)snprintf(command, sizeof(command), "ip address add %s dev lo && ip link set lo up",
-                   addresses[_i % 2]);
+    TEXT_FORMAT(command, "ip address add %s dev lo && ip link set lo up", addresses[_i % 2]);
     ck_assert_int_eq(system(command), 0);
     if (host == fixture.world) /* The node is a pod of the world. */
         ck_assert_int_eq(podnet_allow_metadata(fixture.world_network, 0, true, &error), 0);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "netns.h"
 #include "network/host_address.h"
 
@@ -19,7 +20,7 @@ static void run(const char *command)
 static void change_route(const char *verb, const char *route)
 {
     char command[200];
-    (void)snprintf(command, sizeof(command), "ip route %s %s", verb, route);
+    TEXT_FORMAT(command, "ip route %s %s", verb, route);
     run(command);
 }
 
@@ -59,9 +60,9 @@ START_TEST(a_host_route_is_never_replaced)
     char route[100], is_used[200];
     const char *subnet = same_subnets[_i % 3];
     struct error error = ERROR_INIT;
-    (void)snprintf(route, sizeof(route), "%s via 10.77.0.9 metric %d", subnet, _i / 3 * 100);
-    (void)snprintf(is_used, sizeof(is_used), "ip route get %.*s | grep -q 'via 10.77.0.9 '",
-                   (int)strcspn(subnet, "/"), subnet);
+    TEXT_FORMAT(route, "%s via 10.77.0.9 metric %d", subnet, _i / 3 * 100);
+    TEXT_FORMAT(is_used, "ip route get %.*s | grep -q 'via 10.77.0.9 '", (int)strcspn(subnet, "/"),
+                subnet);
     enter_node();
     change_route("add", route);
     struct podnet *podnet = start();
@@ -156,7 +157,7 @@ START_TEST(only_a_usable_address_is_found)
     enter_node();
     run(addresses[_i].command);
     if (podnet_find_host_address(addresses[_i].interface, &address, &error) == 0)
-        (void)address_format_ip(address.ip, error.message);
+        address_format_ip(address.ip, error.message);
     ck_assert_msg(strstr(error.message, addresses[_i].expected) != NULL, "%s", error.message);
 }
 END_TEST

@@ -932,7 +932,6 @@ static uint16_t wanted_port = 8000;
 
 static bool has_wanted_port(void *context, struct active_destination destination)
 {
-    (void)context;
     return destination.port == wanted_port;
 }
 

@@ -28,25 +28,22 @@ static void set_up(void)
 /* The loop ends by itself, and the pool leaves no handle on it. */
 static void tear_down(void)
 {
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
 
 static void wait_at_gate(void *context)
 {
-    (void)context;
     uv_sem_wait(&gate);
 }
 
 static void open_gate(void *context)
 {
-    (void)context;
     uv_sem_post(&gate);
 }
 
 static void count_done(void *context)
 {
-    (void)context;
     done_count++;
 }
 
@@ -72,11 +69,11 @@ START_TEST(a_queue_runs_while_all_others_are_blocked)
     }
     pool_submit(&loop, (enum pool_queue)_i, note_run_order, count_done, &order);
     while (done_count == 0)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
     ck_assert_uint_eq(run_count, 1);
     for (size_t i = 0; i < blocked_count; i++)
         open_gate(NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_uint_eq(done_count, blocked_count + 1);
 }
 END_TEST
@@ -87,9 +84,9 @@ START_TEST(a_queue_with_one_thread_keeps_the_order)
     for (size_t i = 0; i < TASKS_COUNT; i++) {
         pool_submit(&loop, POOL_PODS, note_run_order, check_done_order, &orders[i]);
         if (i % 50 == 0)
-            (void)uv_run(&loop, UV_RUN_NOWAIT);
+            uv_run(&loop, UV_RUN_NOWAIT);
     }
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_uint_eq(done_count, TASKS_COUNT);
     for (size_t i = 0; i < TASKS_COUNT; i++)
         ck_assert_uint_eq(orders[i], i);
@@ -116,7 +113,7 @@ START_TEST(a_busy_queue_adds_threads)
 {
     pool_submit(&loop, POOL_DISK, wait_at_gate, count_done, NULL);
     pool_submit(&loop, POOL_DISK, open_gate, count_done, NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_uint_eq(done_count, 2);
 }
 END_TEST
@@ -144,7 +141,7 @@ static void read_traits(void *context)
     traits->niceness = getpriority(PRIO_PROCESS, 0);
     traits->policy = sched_getscheduler(0);
     traits->disk_priority = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, 0);
-    (void)pthread_sigmask(SIG_BLOCK, NULL, &traits->blocked);
+    pthread_sigmask(SIG_BLOCK, NULL, &traits->blocked);
 }
 
 START_TEST(threads_have_their_priority_and_receive_only_faults)
@@ -153,7 +150,7 @@ START_TEST(threads_have_their_priority_and_receive_only_faults)
     pool_submit(&loop, POOL_STORE, read_traits, count_done, &store);
     pool_submit(&loop, POOL_BACKGROUND, read_traits, count_done, &background);
     ck_assert(pool_spawn(&loop, read_traits, count_done, &spawned));
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     read_traits(&own);
     ck_assert_int_eq(store.niceness, own.niceness);
     ck_assert_int_eq(store.policy, own.policy);
@@ -177,7 +174,7 @@ START_TEST(a_child_process_gets_its_own_threads)
         pool_wait(pool_start(queue, note_run_order, &order));
     const pid_t child = fork();
     if (child == 0) {
-        (void)alarm(10);
+        alarm(10);
         pool_wait(pool_start(POOL_STORE, note_run_order, &order));
         _exit(order == POOL_QUEUES_COUNT ? 0 : 1);
     }

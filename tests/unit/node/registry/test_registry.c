@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "privileges.h"
 
@@ -79,7 +80,7 @@ static void take_turn(int fd, const struct turn *turn)
     bool wrong = strstr(request, text) == NULL ||
                  (turn->not_request != NULL && strstr(request, turn->not_request) != NULL);
     if (wrong && server.wrong[0] == '\0')
-        (void)snprintf(server.wrong, sizeof(server.wrong), "not %s:\n%s", text, request);
+        TEXT_FORMAT(server.wrong, "not %s:\n%s", text, request);
     if (turn->response == NULL) {
         atomic_store(&cancelled, true);
         (void)recv(fd, text, 1, 0); /* Wait for the client to disconnect. */
@@ -91,13 +92,12 @@ static void take_turn(int fd, const struct turn *turn)
 
 static void *serve(void *context)
 {
-    (void)context;
     for (; server.done_count < server.turns_count; server.done_count++) {
         int fd = accept(server.fd, NULL, NULL);
         if (fd < 0)
             break;
         take_turn(fd, &server.turns[server.done_count]);
-        (void)close(fd);
+        close(fd);
     }
     return NULL;
 }
@@ -124,8 +124,8 @@ static void begin(const struct turn *turns, size_t count)
 static void end(void)
 {
     (void)shutdown(server.fd, SHUT_RDWR);
-    (void)pthread_join(server.thread, NULL);
-    (void)close(server.fd);
+    pthread_join(server.thread, NULL);
+    close(server.fd);
     ck_assert_msg(server.wrong[0] == '\0', "%s", server.wrong);
     ck_assert_msg(server.done_count == server.turns_count, "only %zu of %zu requests came: %s",
                   server.done_count, server.turns_count, error.message);
@@ -143,17 +143,15 @@ static void write_config(const char *text)
 {
     char filled[2048];
     fill_in(text, filled, sizeof(filled));
-    (void)snprintf(config_file, sizeof(config_file), "/tmp/shoal-test-registry-XXXXXX");
+    TEXT_FORMAT(config_file, "/tmp/shoal-test-registry-XXXXXX");
     int fd = mkstemp(config_file);
     ck_assert_int_ge(fd, 0);
     ck_assert_int_eq((int)write(fd, filled, strlen(filled)), (int)strlen(filled));
-    (void)close(fd);
+    close(fd);
 }
 
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *ret_error)
 {
-    (void)context;
-    (void)ret_error;
     buf_append(&got, data, size_bytes);
     return 0;
 }
@@ -171,7 +169,7 @@ static int ask_as(json_t *logins, const char *config, long offset_bytes)
                                        .cancelled = &cancelled};
     write_config(config != NULL ? config : "configs: {'127.0.0.1:%d': {}}\n");
     options.config_file = config_file;
-    (void)snprintf(name, sizeof(name), "127.0.0.1:%d/lib/web:1", server.port);
+    TEXT_FORMAT(name, "127.0.0.1:%d/lib/web:1", server.port);
     ck_assert_int_eq(image_reference_parse(name, &reference, &error), 0);
     buf_clear(&got);
     int result = registry_new(&options, name, &registry, &error);
@@ -244,8 +242,8 @@ START_TEST(each_login_of_a_pod_is_tried)
     };
     begin(turns, COUNT(turns));
     char host[64], team[64];
-    (void)snprintf(host, sizeof(host), "https://127.*.0.1:%d/v1/", server.port);
-    (void)snprintf(team, sizeof(team), "127.0.0.1:%d/lib", server.port);
+    TEXT_FORMAT(host, "https://127.*.0.1:%d/v1/", server.port);
+    TEXT_FORMAT(team, "127.0.0.1:%d/lib", server.port);
     json_t *logins =
         json_pack("[{s:{s:{s:s}}}, {s:{s:{s:s, s:s}, s:{s:s}}}]", "auths", "127.0.0.1", "auth",
                   "eDp5", "auths", host, "username", "c", "password", "dd", team, "auth", "YTpi");
@@ -347,7 +345,6 @@ __typeof__(image_store_blob) __wrap_image_store_blob;
 bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
                             struct image_known *ret_known)
 {
-    (void)store, (void)reference;
     *ret_known = (struct image_known){.is_pulled = true};
     digest_of("cached", 6, has_index ? ret_known->index_digest : ret_known->manifest_digest);
     if (has_index)
@@ -359,7 +356,6 @@ enum image_blob_state __wrap_image_store_blob(struct image_store *store, const c
                                               int *ret_fd)
 {
     char native[IMAGE_DIGEST_BYTES_MAX];
-    (void)store;
     digest_of("native", 6, native);
     *ret_fd = memfd_create("blob", MFD_CLOEXEC);
     ck_assert_int_eq(pwrite(*ret_fd, strcmp(digest, native) == 0 ? "native" : "cached", 6, 0), 6);
@@ -433,14 +429,14 @@ START_TEST(only_the_node_names_credential_helpers)
     char directory[] = "/tmp/shoal-test-helper-XXXXXX", program[96], file[64], path[96];
     const char *failure = helpers[_i].failure;
     begin(turns, failure == NULL ? 2 : 1);
-    (void)snprintf(program, sizeof(program), "%s/docker-credential-good", mkdtemp(directory));
+    TEXT_FORMAT(program, "%s/docker-credential-good", mkdtemp(directory));
     int fd = open(program, O_WRONLY | O_CREAT | O_CLOEXEC, 0700);
     (void)dprintf(fd,
                   "#!/bin/sh\n[ \"$1 $(cat)\" = 'get 127.0.0.1:%d' ] &&\n"
                   "echo '{\"Username\": \"me\", \"Secret\": \"secret\"}'\n",
                   server.port);
-    (void)close(fd);
-    (void)snprintf(path, sizeof(path), "%s:/usr/bin:/bin", directory);
+    close(fd);
+    TEXT_FORMAT(path, "%s:/usr/bin:/bin", directory);
     (void)setenv("PATH", path, 1);
     write_config(helpers[_i].config);
     memcpy(file, config_file, sizeof(file));
@@ -523,7 +519,6 @@ END_TEST
 static int write_config_blob(void *context, const char *digest, uint64_t size_bytes, int fd,
                              struct error *ret_error)
 {
-    (void)context, (void)digest, (void)ret_error;
     return write(fd, "{}", 2) == (ssize_t)size_bytes ? 0 : -1;
 }
 
@@ -550,7 +545,7 @@ START_TEST(a_push_asks_for_a_token_that_allows_it)
     };
     char name[64], digest[IMAGE_DIGEST_BYTES_MAX];
     begin(turns, COUNT(turns));
-    (void)snprintf(name, sizeof(name), "127.0.0.1:%d/lib/web:1", server.port);
+    TEXT_FORMAT(name, "127.0.0.1:%d/lib/web:1", server.port);
     const struct registry_push push = {
         .reference = name,
         .manifest = {(const uint8_t *)manifest, strlen(manifest)},
@@ -614,7 +609,7 @@ END_TEST
 int main(void)
 {
     test_leave_limited_root();
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     (void)setenv("SSL_CERT_FILE", "/dev/null", 1); /* Loading all roots is slow. */
     Suite *suite = suite_create("node/registry");
     TCase *tcase = tcase_create("all");

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/clock.h"
 
 /* Returns the fault of the next operation. */
@@ -54,7 +55,7 @@ static struct buf *create(struct faulty_storage *faulty, const char *path, struc
         faulty_storage_delete(faulty, file);
     ASSERT(faulty->files_count < FAULTY_FILES_MAX);
     file = &faulty->files[faulty->files_count++];
-    (void)snprintf(file->path, sizeof(file->path), "%s", path);
+    TEXT_COPY(file->path, path);
     file->contents = BUF_INIT;
     buf_append_bytes(&file->contents, contents);
     return &file->contents;

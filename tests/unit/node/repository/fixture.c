@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
 #include "os/clock.h"
@@ -20,7 +21,7 @@ static char place[PATH_MAX];
 
 void fixture_enter(const char *parent_directory)
 {
-    (void)snprintf(place, sizeof(place), "%s/shoal-repository-XXXXXX", parent_directory);
+    TEXT_FORMAT(place, "%s/shoal-repository-XXXXXX", parent_directory);
     ck_assert(mkdtemp(place) != NULL && chdir(place) == 0 && mkdir("from", 0755) == 0);
 }
 
@@ -32,7 +33,7 @@ void fixture_leave(void)
 int fixture_run(Suite *suite)
 {
     SRunner *runner = srunner_create(suite);
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     srunner_run_all(runner, CK_ENV);
     int failed_count = srunner_ntests_failed(runner);
     srunner_free(runner);

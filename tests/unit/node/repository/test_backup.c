@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "blobs/store.h"
 #include "fixture.h"
 #include "os/clock.h"
@@ -97,7 +98,7 @@ static void create_entry(const char *other)
 {
     char name[NAME_MAX + 1], *path = tree.paths[tree.paths_count];
     random_name(name, below(20) == 0 ? sizeof(name) : 8);
-    (void)snprintf(path, sizeof(tree.paths[0]), "%s/%s", other, name);
+    snprintf(path, sizeof(tree.paths[0]), "%s/%s", other, name);
     static const mode_t types[] = {S_IFREG, S_IFREG, S_IFREG, S_IFIFO, S_IFSOCK, S_IFCHR, S_IFBLK};
     uint64_t kind = below(12);
     int created = kind < 7    ? mknod(path, types[kind] | 0600, makedev(300, 70000))
@@ -169,7 +170,7 @@ END_TEST
 static void let_files_settle(void)
 {
     for (wall_ms_t until_ms = wall_now_ms() + 30; wall_now_ms() < until_ms;)
-        (void)usleep(10000);
+        usleep(10000);
 }
 
 /* Fails if the ctime is ignored. */
@@ -216,7 +217,7 @@ START_TEST(many_files_span_packs_and_index_files)
     char path[32];
     uint64_t freed_bytes = 0;
     for (unsigned int i = 0; i < 45000; i++) {
-        (void)snprintf(path, sizeof(path), "from/%u", i);
+        TEXT_FORMAT(path, "from/%u", i);
         write_noise(path, 0, 8, i);
     }
     expect_round_trip();
@@ -236,7 +237,7 @@ START_TEST(a_prune_merges_small_files)
     char path[32];
     uint64_t freed_bytes = 0;
     for (unsigned int i = 0; i < 10; i++) {
-        (void)snprintf(path, sizeof(path), "from/%u", i);
+        TEXT_FORMAT(path, "from/%u", i);
         write_noise(path, 0, 100, i);
         EXPECT_OK(back_up(repository, &result));
     }

@@ -8,6 +8,7 @@
 #include "base/address_scope.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "fixture.h"
 #include "os/file.h"
 #include "privileges.h"
@@ -83,7 +84,7 @@ static void start(const char *const *responses, uint32_t idle_timeout_ms)
               listen(server.fd, 8) == 0 &&
               getsockname(server.fd, (struct sockaddr *)&address, &size_bytes) == 0 &&
               pthread_create(&server.thread, NULL, serve, NULL) == 0);
-    (void)snprintf(endpoint, sizeof(endpoint), "http://127.0.0.1:%u", ntohs(address.sin_port));
+    TEXT_FORMAT(endpoint, "http://127.0.0.1:%u", ntohs(address.sin_port));
     struct storage_options options = options_for(endpoint);
     options.s3.idle_timeout_ms = idle_timeout_ms;
     EXPECT_OK(storage_open(&options, &storage, &failure));

@@ -56,7 +56,6 @@ static int restore(struct repository *repository, char **arguments)
 
 static int print_piece(void *context, struct bytes piece, struct error *ignored)
 {
-    (void)context, (void)ignored;
     return fd_write_all(1, piece.data, piece.size_bytes);
 }
 
@@ -70,7 +69,6 @@ static int dump(struct repository *repository, char **arguments)
 static int list(struct repository *repository, char **arguments)
 {
     struct repository_snapshots snapshots;
-    (void)arguments;
     if (repository_list(repository, &snapshots, &error) < 0)
         return -1;
     for (size_t i = 0; i < snapshots.count; i++)
@@ -82,7 +80,6 @@ static int list(struct repository *repository, char **arguments)
 static int check(struct repository *repository, char **arguments)
 {
     struct repository_check_result result;
-    (void)arguments;
     return repository_check(repository, true, &result, &error);
 }
 
@@ -95,7 +92,6 @@ static int forget(struct repository *repository, char **arguments)
 static int prune(struct repository *repository, char **arguments)
 {
     uint64_t freed_bytes = 0;
-    (void)arguments;
     return repository_prune(repository, &freed_bytes, &error) < 0
                ? -1
                : printf("%" PRIu64 "\n", freed_bytes);
@@ -162,7 +158,7 @@ int main(int count, char **arguments)
     struct storage *storage = NULL;
     uint64_t digest = 0;
     int result = error_set(&error, ERROR_INVALID, "too few arguments");
-    (void)signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
     if (count == 3 && strcmp(arguments[1], "digest") == 0) {
         result = dirtree_digest(open_path(arguments[2]), NULL, &digest, &error);
         printf("%" PRIx64 "\n", digest);

@@ -151,7 +151,6 @@ static int in_child(long (*call)(long a, long b), long a, long b)
 
 static void on_alarm(int number)
 {
-    (void)number;
 }
 
 /* Passes invalid arguments, so that an allowed call fails with a different error than a blocked
@@ -161,7 +160,6 @@ static long call_badly(long number, long unused)
     /* Some calls block. They fail with EINTR, whereas a child that is only slow keeps its result.
      */
     struct itimerval limit = {.it_value.tv_usec = 20000, .it_interval.tv_usec = 20000};
-    (void)unused;
     sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
     setitimer(ITIMER_REAL, &limit, NULL);
     return syscall(number, -1L, -1L, -1L, -1L, -1L, -1L);
@@ -169,7 +167,6 @@ static long call_badly(long number, long unused)
 
 static long try_unshare(long flags, long unused)
 {
-    (void)unused;
     return unshare((int)flags);
 }
 

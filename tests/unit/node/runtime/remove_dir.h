@@ -7,17 +7,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 
 static inline int remove_dir(const char *path)
 {
     char parent[4096];
     const char *slash = strrchr(path, '/');
-    (void)snprintf(parent, sizeof(parent), "%.*s", (int)(slash - path), path);
+    TEXT_FORMAT(parent, "%.*s", (int)(slash - path), path);
     int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd < 0 ? -1 : dirtree_remove(fd, slash + 1);
     if (fd >= 0)
-        (void)close(fd);
+        close(fd);
     return result;
 }
 

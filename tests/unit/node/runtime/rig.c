@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "network/podnet.h"
 #include "os/file.h"
@@ -34,7 +35,7 @@ static const char *const applets[] = {
 static void write_file(const char *dir, const char *name, const char *text)
 {
     char path[512];
-    snprintf(path, sizeof(path), "%s/%s", dir, name);
+    TEXT_FORMAT(path, "%s/%s", dir, name);
     ck_assert_msg(fs_write_text(path, text, 0644) == 0, "%s: %s", path, strerror(errno));
 }
 
@@ -46,20 +47,20 @@ static void make_image(struct rig *rig)
     struct buf busybox = BUF_INIT;
     struct error error;
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
-        snprintf(path, sizeof(path), "%s/%s", rig->image_dir, dirs[i]);
+        TEXT_FORMAT(path, "%s/%s", rig->image_dir, dirs[i]);
         ck_assert_int_eq(fs_create_dirs(path, 0755), 0);
     }
-    snprintf(path, sizeof(path), "%s/tmp", rig->image_dir);
+    TEXT_FORMAT(path, "%s/tmp", rig->image_dir);
     chmod(path, 01777);
     ck_assert_msg(file_read(AT_FDCWD, BUSYBOX, O_NONBLOCK, 16 << 20, &busybox, &error) == 0,
                   "needs busybox-static");
-    snprintf(path, sizeof(path), "%s/bin/busybox", rig->image_dir);
+    TEXT_FORMAT(path, "%s/bin/busybox", rig->image_dir);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0755);
     ck_assert_int_eq(write(fd, busybox.data, busybox.size_bytes), (ssize_t)busybox.size_bytes);
     close(fd);
     buf_fini(&busybox);
     for (size_t i = 0; i < sizeof(applets) / sizeof(applets[0]); i++) {
-        snprintf(path, sizeof(path), "%s/bin/%s", rig->image_dir, applets[i]);
+        TEXT_FORMAT(path, "%s/bin/%s", rig->image_dir, applets[i]);
         ck_assert_int_eq(symlink("busybox", path), 0);
     }
     write_file(rig->image_dir, "etc/passwd",
@@ -81,13 +82,11 @@ void rig_init(struct rig *rig)
         unshared = true;
     }
     number++;
-    snprintf(rig->dir, sizeof(rig->dir), "/tmp/shoal-test-%d/%d-%u", (int)runner_pid, (int)getpid(),
-             number);
-    snprintf(rig->data_dir, sizeof(rig->data_dir), "%s/data", rig->dir);
-    snprintf(rig->run_dir, sizeof(rig->run_dir), "%s/run", rig->dir);
-    snprintf(rig->image_dir, sizeof(rig->image_dir), "%s/image", rig->dir);
-    snprintf(rig->cgroup_parent, sizeof(rig->cgroup_parent), "shoal-test-%d/%d-%u", (int)runner_pid,
-             (int)getpid(), number);
+    TEXT_FORMAT(rig->dir, "/tmp/shoal-test-%d/%d-%u", (int)runner_pid, (int)getpid(), number);
+    TEXT_FORMAT(rig->data_dir, "%s/data", rig->dir);
+    TEXT_FORMAT(rig->run_dir, "%s/run", rig->dir);
+    TEXT_FORMAT(rig->image_dir, "%s/image", rig->dir);
+    TEXT_FORMAT(rig->cgroup_parent, "shoal-test-%d/%d-%u", (int)runner_pid, (int)getpid(), number);
     ck_assert_int_eq(fs_create_dirs(rig->image_dir, 0755), 0);
     make_image(rig);
     rig->layers[0] = rig->image_dir;
@@ -143,7 +142,7 @@ static struct rig_pod *pod_by_id(struct rig *rig, const char *id)
     ck_assert_uint_lt(rig->pods_count, RIG_PODS_MAX);
     struct rig_pod *pod = &rig->pods[rig->pods_count++];
     memset(pod, 0, sizeof(*pod));
-    snprintf(pod->id, sizeof(pod->id), "%s", id);
+    TEXT_COPY(pod->id, id);
     return pod;
 }
 
@@ -158,7 +157,7 @@ static void copy_status(struct rig_pod *pod, const struct runtime_status *status
         memcpy(pod->tag, status->tag, status->tag_bytes);
     for (size_t i = 0; i < status->containers_count; i++) {
         pod->containers[i] = status->containers[i];
-        snprintf(pod->names[i], sizeof(pod->names[i]), "%s", status->containers[i].name);
+        TEXT_COPY(pod->names[i], status->containers[i].name);
         pod->containers[i].name = pod->names[i];
     }
     pod->was_ready = pod->was_ready || status->ready;
@@ -182,7 +181,6 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
 
 static bool has_final_status(void *user, const char *pod_id)
 {
-    (void)pod_id;
     return ((struct rig *)user)->has_final_statuses;
 }
 
@@ -195,8 +193,7 @@ static void on_problem(void *user, const char *pod_id, const struct error *error
 {
     struct rig *rig = user;
     rig->problems_count++;
-    snprintf(rig->problem, sizeof(rig->problem), "%s: %s", pod_id ? pod_id : "node",
-             error->message);
+    TEXT_FORMAT(rig->problem, "%s: %s", pod_id ? pod_id : "node", error->message);
 }
 
 void rig_open(struct rig *rig)
@@ -237,7 +234,7 @@ static unsigned count_processes(const char *path, const char *skip)
     unsigned count = 0;
     char file[1024];
     char line[64];
-    snprintf(file, sizeof(file), "%s/cgroup.procs", path);
+    TEXT_FORMAT(file, "%s/cgroup.procs", path);
     FILE *procs = fopen(file, "re");
     while (procs != NULL && fgets(line, sizeof(line), procs) != NULL)
         count++;
@@ -249,7 +246,7 @@ static unsigned count_processes(const char *path, const char *skip)
         if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || strcmp(entry->d_name, skip) == 0)
             continue;
         char below[1024];
-        snprintf(below, sizeof(below), "%s/%s", path, entry->d_name);
+        TEXT_FORMAT(below, "%s/%s", path, entry->d_name);
         count += count_processes(below, skip);
     }
     if (dir != NULL)
@@ -262,7 +259,7 @@ bool rig_has_processes(struct rig *rig)
     unsigned count = 0;
     for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
         char path[512];
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
         count += count_processes(path, "shim");
     }
     return count > 0;
@@ -272,7 +269,7 @@ static void check_no_cgroups(struct rig *rig)
 {
     for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
         char path[512];
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
         ck_assert_msg(access(path, F_OK) < 0, "cgroup %s is left", path);
     }
 }
@@ -280,7 +277,7 @@ static void check_no_cgroups(struct rig *rig)
 static void check_empty(const char *dir, const char *what)
 {
     char path[512];
-    snprintf(path, sizeof(path), "%s/%s", dir, what);
+    TEXT_FORMAT(path, "%s/%s", dir, what);
     DIR *entries = opendir(path);
     ck_assert_ptr_nonnull(entries);
     struct dirent *entry;
@@ -305,7 +302,7 @@ static void check_shim_log(struct rig *rig)
     char path[512];
     struct buf text = BUF_INIT;
     struct error error;
-    snprintf(path, sizeof(path), "%s/shim/shim.log", rig->run_dir);
+    TEXT_FORMAT(path, "%s/shim/shim.log", rig->run_dir);
     /* If no pod was started, there was no shim. */
     if (file_read(AT_FDCWD, path, O_NONBLOCK, 1 << 20, &text, &error) < 0)
         ck_assert_int_eq(error.errnum, ENOENT);
@@ -320,7 +317,6 @@ static void on_shut_down(void *user)
 
 static bool is_shut_down(struct rig *rig, void *user)
 {
-    (void)user;
     return rig->shut_down;
 }
 
@@ -328,8 +324,7 @@ static bool is_trash_empty(struct rig *rig, void *user)
 {
     char pattern[512];
     glob_t found;
-    (void)user;
-    snprintf(pattern, sizeof(pattern), "%s/trash/*", rig->data_dir);
+    TEXT_FORMAT(pattern, "%s/trash/*", rig->data_dir);
     bool is_empty = glob(pattern, 0, NULL, &found) == GLOB_NOMATCH;
     globfree(&found);
     return is_empty;
@@ -408,7 +403,6 @@ struct rig_pod *rig_pod(struct rig *rig, unsigned number)
 
 static void on_tick(uv_timer_t *timer)
 {
-    (void)timer;
 }
 
 /* The tick polls conditions that do not wake the loop. Nothing depends on its interval. */
@@ -542,12 +536,11 @@ pid_t rig_shim_pid(struct rig *rig)
 {
     char path[512];
     char line[64] = "";
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/unified/%s/shim/cgroup.procs", rig->cgroup_parent);
+    TEXT_FORMAT(path, "/sys/fs/cgroup/unified/%s/shim/cgroup.procs", rig->cgroup_parent);
     if (access(path, F_OK) < 0)
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/shim/cgroup.procs",
-                 rig->cgroup_parent);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/pids/%s/shim/cgroup.procs", rig->cgroup_parent);
     if (access(path, F_OK) < 0)
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/shim/cgroup.procs", rig->cgroup_parent);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/shim/cgroup.procs", rig->cgroup_parent);
     ck_assert_int_gt(file_read_string(AT_FDCWD, path, line, sizeof(line)), 0);
     return (pid_t)strtol(line, NULL, 10);
 }
@@ -564,12 +557,12 @@ static unsigned sweep_cgroup(const char *path, bool kill_members)
     while (dir != NULL && (entry = readdir(dir)) != NULL) {
         if (entry->d_type != DT_DIR || entry->d_name[0] == '.')
             continue;
-        snprintf(file, sizeof(file), "%s/%s", path, entry->d_name);
+        TEXT_FORMAT(file, "%s/%s", path, entry->d_name);
         count += sweep_cgroup(file, kill_members);
     }
     if (dir != NULL)
         closedir(dir);
-    snprintf(file, sizeof(file), "%s/cgroup.procs", path);
+    TEXT_FORMAT(file, "%s/cgroup.procs", path);
     FILE *procs = kill_members ? fopen(file, "re") : NULL;
     while (procs != NULL && fgets(line, sizeof(line), procs) != NULL) {
         kill((pid_t)strtol(line, NULL, 10), SIGKILL);
@@ -587,8 +580,7 @@ static unsigned sweep(bool kill_members)
     unsigned count = 0;
     for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
         char path[512];
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/shoal-test-%d", hierarchies[i],
-                 (int)runner_pid);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/shoal-test-%d", hierarchies[i], (int)runner_pid);
         count += sweep_cgroup(path, kill_members);
     }
     return count;
@@ -601,13 +593,13 @@ static void sweep_all(void)
         uv_sleep(10);
     for (int tries = 0; tries < 100; tries++) {
         (void)sweep(false);
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/unified/shoal-test-%d", (int)runner_pid);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/unified/shoal-test-%d", (int)runner_pid);
         if (access(path, F_OK) < 0)
             break;
         uv_sleep(10);
     }
     (void)sweep(false);
-    snprintf(path, sizeof(path), "/tmp/shoal-test-%d", (int)runner_pid);
+    TEXT_FORMAT(path, "/tmp/shoal-test-%d", (int)runner_pid);
     (void)remove_dir(path);
 }
 

@@ -17,13 +17,11 @@ struct talk {
 static void on_output(void *user, bool is_error, struct bytes data)
 {
     struct talk *talk = user;
-    (void)is_error;
     buf_append(&talk->out, data.data, data.size_bytes);
 }
 
 static void on_writable(void *user)
 {
-    (void)user;
 }
 
 static void on_ended(void *user, int exit_code, const struct error *error)
@@ -55,7 +53,6 @@ static void say(struct talk *talk, const char *text)
 static bool has_said(struct rig *rig, void *user)
 {
     const struct talk *talk = user;
-    (void)rig;
     return strstr(buf_text(&talk->out), talk->awaited) != NULL;
 }
 
@@ -67,7 +64,6 @@ static void hear(struct talk *talk, const char *text)
 
 static bool has_ended(struct rig *rig, void *user)
 {
-    (void)rig;
     return ((struct talk *)user)->ended;
 }
 
@@ -210,7 +206,6 @@ END_TEST
 static bool runs_beside(struct rig *rig, void *user)
 {
     const struct rig_pod *pod = rig_pod(rig, 1);
-    (void)user;
     return pod != NULL && pod->status.containers_count == 2 &&
            pod->containers[1].state == RUNTIME_CONTAINER_RUNNING;
 }
@@ -218,7 +213,6 @@ static bool runs_beside(struct rig *rig, void *user)
 static bool has_left(struct rig *rig, void *user)
 {
     const struct rig_pod *pod = rig_pod(rig, 1);
-    (void)user;
     return pod->containers[1].state == RUNTIME_CONTAINER_TERMINATED &&
            pod->status.phase == RUNTIME_PHASE_RUNNING;
 }

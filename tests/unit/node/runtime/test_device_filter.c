@@ -11,6 +11,7 @@
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
 
+#include "base/text.h"
 #include "cgroup/device_filter.h"
 #include "common/fs.h"
 #include "os/file.h"
@@ -21,9 +22,9 @@ static void set_up(void)
 {
     const char *mount_point =
         access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
-    snprintf(group, sizeof(group), "%s/shoal-test-%d", mount_point, (int)getpid());
-    snprintf(below, sizeof(below), "%s/below", group);
-    snprintf(cgroup_path, sizeof(cgroup_path), "/tmp/shoal-test-%d", (int)getpid());
+    TEXT_FORMAT(group, "%s/shoal-test-%d", mount_point, (int)getpid());
+    TEXT_FORMAT(below, "%s/below", group);
+    TEXT_FORMAT(cgroup_path, "/tmp/shoal-test-%d", (int)getpid());
     ck_assert_int_eq(mkdir(group, 0755), 0);
     ck_assert_int_eq(mkdir(below, 0755), 0);
     ck_assert_int_eq(mkdir(cgroup_path, 0755), 0);
@@ -41,8 +42,8 @@ static int open_in(const char *directory, unsigned major, unsigned minor)
 {
     char procs[400], path[128];
     int status = 0;
-    snprintf(procs, sizeof(procs), "%s/cgroup.procs", directory);
-    snprintf(path, sizeof(path), "%s/%u.%u", cgroup_path, major, minor);
+    TEXT_FORMAT(procs, "%s/cgroup.procs", directory);
+    TEXT_FORMAT(path, "%s/%u.%u", cgroup_path, major, minor);
     pid_t child = fork();
     if (child == 0) {
         if (file_write_setting(procs, "0") < 0 ||

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/arena.h"
 #include "common/fs.h"
 #include "launch/host_devices.h"
@@ -39,7 +40,7 @@ static void tear_down(void)
 static const char *path_of(const char *dir, const char *name)
 {
     static char path[256];
-    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    TEXT_FORMAT(path, "%s/%s", dir, name);
     return path;
 }
 
@@ -65,7 +66,6 @@ static struct runtime_hook *add_hook(struct rig_spec *spec, enum runtime_hook_st
 
 static bool is_idle(struct rig *on, void *user)
 {
-    (void)user;
     return runtime_next_active_pod(on->runtime, NULL) == NULL;
 }
 
@@ -129,9 +129,8 @@ START_TEST(a_failed_hook_prevents_the_start)
     add_hook(&spec, RUNTIME_HOOK_POSTSTART, "echo poststart >>$DIR/notes");
     add_hook(&spec, RUNTIME_HOOK_POSTSTOP, "echo poststop >>$DIR/notes");
     const struct runtime_termination *end = run_to_end(&spec);
-    (void)snprintf(expected, sizeof(expected),
-                   "run device hook: %s hook /bin/sh exited with code 3: no such card",
-                   runtime_hook_stage_name(hooks[0].stage));
+    TEXT_FORMAT(expected, "run device hook: %s hook /bin/sh exited with code 3: no such card",
+                runtime_hook_stage_name(hooks[0].stage));
     ck_assert_str_eq(end->reason, "StartError");
     ck_assert_str_eq(end->message, expected);
     ck_assert_str_eq(read_note("notes"), "poststop\n");
@@ -217,7 +216,7 @@ START_TEST(the_linker_cache_cannot_be_redirected)
         .name = "host", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = rig.dir};
     const struct runtime_mount mount = {.volume = "host", .target = "/host"};
     char target[256];
-    (void)snprintf(target, sizeof(target), "%s/victim", _i == 0 ? rig.dir : "/host");
+    TEXT_FORMAT(target, "%s/victim", _i == 0 ? rig.dir : "/host");
     ck_assert_int_eq(fs_write_text(path_of(rig.dir, "victim"), "intact", 0644), 0);
     ck_assert_int_eq(symlink(target, path_of(rig.image_dir, "etc/ld.so.cache")), 0);
     rig_script(&rig, &spec, 1, "grep -c /usr/lib64/libcuda.so.1 /etc/ld.so.cache");
@@ -249,7 +248,7 @@ START_TEST(locked_memory_is_not_limited)
     struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
     char expected[32] = "unlimited\n";
     if (setrlimit(RLIMIT_MEMLOCK, &limit) < 0 && getrlimit(RLIMIT_MEMLOCK, &limit) == 0)
-        (void)snprintf(expected, sizeof(expected), "%lu\n", limit.rlim_max >> 10);
+        TEXT_FORMAT(expected, "%lu\n", limit.rlim_max >> 10);
     rig_script(&rig, &spec, 2, "true");
     rig_start(&rig, &spec); /* Starts the shim. */
     rig_wait_terminated(&rig, 2);
@@ -302,7 +301,7 @@ START_TEST(the_wait_for_a_hung_path_ends)
     const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return;
-    (void)snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0", fd);
+    TEXT_FORMAT(options, "fd=%d,rootmode=40000,user_id=0,group_id=0", fd);
     /* The rig has its own mount namespace. */
     ck_assert(mount("none", "/dev/shm", "tmpfs", 0, NULL) == 0 &&
               mkdir("/dev/shm/hung", 0700) == 0 &&

@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "cgroup/limits.h"
 #include "common/fs.h"
 #include "logs/log_files.h"
@@ -23,7 +24,7 @@ static char dir[64];
 
 static void make_dir(void)
 {
-    snprintf(dir, sizeof(dir), "/tmp/shoal-test-XXXXXX");
+    TEXT_FORMAT(dir, "/tmp/shoal-test-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
 }
 
@@ -133,7 +134,7 @@ START_TEST(the_last_record_is_read_and_the_file_stays_small)
     close(open_pod_store());
     pod_store_file("record", path);
     for (int chars = 4062; chars < 4082; chars++) { /* With the header, about one block. */
-        snprintf(text, sizeof(text), "%*d", chars, chars);
+        TEXT_FORMAT(text, "%*d", chars, chars);
         save_record(text, &tail);
         ck_assert(stat(path, &status) == 0 && status.st_size <= 32768);
     }
@@ -210,7 +211,7 @@ START_TEST(discarded_pods_are_gone_at_once)
     ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
     ck_assert_int_eq(pod_store_discard(dir, ID, &error), 0);
     ck_assert_int_eq(pod_store_empty_trash(dir, 0, &error), 0);
-    snprintf(path, sizeof(path), "%s/trash", dir);
+    TEXT_FORMAT(path, "%s/trash", dir);
     ck_assert_int_eq(rmdir(path), 0);
 }
 END_TEST
@@ -321,7 +322,7 @@ START_TEST(rotation_is_exact_to_the_byte)
     char name[600];
     struct logger logger;
     struct buf whole = BUF_INIT;
-    snprintf(path, sizeof(path), "%s/0.log", dir);
+    TEXT_FORMAT(path, "%s/0.log", dir);
     ck_assert_int_eq(logger_open(&logger, path, 32768, 3), 0);
     for (unsigned line = 0; line < 4000; line++) {
         char text[64];
@@ -332,7 +333,7 @@ START_TEST(rotation_is_exact_to_the_byte)
     logger_close(&logger);
     off_t total = 0;
     for (int i = 0; i < 3; i++) {
-        snprintf(name, sizeof(name), i ? "%s.%d" : "%s", path, i);
+        TEXT_FORMAT(name, i ? "%s.%d" : "%s", path, i);
         off_t size = size_of(name);
         ck_assert_int_gt(size, 0);
         ck_assert_int_le(size, 32768);
@@ -341,7 +342,7 @@ START_TEST(rotation_is_exact_to_the_byte)
             ck_assert_int_gt(size, 32768 - 60);
         total += size;
     }
-    snprintf(name, sizeof(name), "%s.3", path);
+    TEXT_FORMAT(name, "%s.3", path);
     ck_assert_int_eq(size_of(name), -1);
     read_whole(path, &whole);
     ck_assert_int_eq((off_t)whole.size_bytes, total);
@@ -370,7 +371,7 @@ START_TEST(a_single_file_is_emptied)
 {
     char path[512];
     struct logger logger;
-    snprintf(path, sizeof(path), "%s/0.log", dir);
+    TEXT_FORMAT(path, "%s/0.log", dir);
     ck_assert_int_eq(logger_open(&logger, path, 32768, 1), 0);
     for (unsigned line = 0; line < 2000; line++)
         logger_feed(&logger, LOG_STDOUT, "some line\n", 10);
@@ -387,8 +388,8 @@ START_TEST(lost_output_is_reported)
     char away[512];
     struct logger logger;
     struct buf whole = BUF_INIT;
-    snprintf(path, sizeof(path), "%s/sub/0.log", dir);
-    snprintf(away, sizeof(away), "%s/sub", dir);
+    TEXT_FORMAT(path, "%s/sub/0.log", dir);
+    TEXT_FORMAT(away, "%s/sub", dir);
     ck_assert_int_eq(mkdir(away, 0700), 0);
     ck_assert_int_eq(logger_open(&logger, path, 32768, 2), 0);
     close(logger.fd);
@@ -421,9 +422,9 @@ START_TEST(tails_reach_across_files)
     char path[512];
     char name[600];
     unsigned number = 0;
-    snprintf(path, sizeof(path), "%s/0.log", dir);
+    TEXT_FORMAT(path, "%s/0.log", dir);
     for (unsigned file = tails[_i].files; file > 0; file--) {
-        snprintf(name, sizeof(name), file > 1 ? "%s.%u" : "%s", path, file - 1);
+        TEXT_FORMAT(name, file > 1 ? "%s.%u" : "%s", path, file - 1);
         FILE *out = fopen(name, "we");
         for (unsigned i = 0; i < tails[_i].lines_each; i++)
             fprintf(out, "a line that is rather long, number %u\n", number++);

@@ -24,7 +24,6 @@ static void on_output(void *user, bool is_error, struct bytes data)
 
 static void on_writable(void *user)
 {
-    (void)user;
 }
 
 static void on_ended(void *user, int exit_code, const struct error *error)
@@ -63,13 +62,11 @@ static void say(struct talk *talk, const char *text)
 
 static bool has_ended(struct rig *rig, void *user)
 {
-    (void)rig;
     return ((struct talk *)user)->ended;
 }
 
 static bool has_output(struct rig *rig, void *user)
 {
-    (void)rig;
     return ((struct talk *)user)->out.size_bytes > 0;
 }
 
@@ -112,7 +109,6 @@ END_TEST
 
 static bool has_asked(struct rig *rig, void *user)
 {
-    (void)rig;
     return strstr(buf_text(&((struct talk *)user)->out), "x\r\n") != NULL;
 }
 
@@ -260,7 +256,6 @@ static bool has_output_or_ended(struct rig *rig, void *user)
 
 static bool is_ready(struct rig *rig, void *user)
 {
-    (void)user;
     return rig_pod(rig, 2)->was_ready;
 }
 

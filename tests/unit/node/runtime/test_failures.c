@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "remove_dir.h"
 #include "rig.h"
@@ -31,7 +32,7 @@ static void tear_down(void)
 static void in_image(const char *name, const char *text, mode_t mode)
 {
     char path[512];
-    snprintf(path, sizeof(path), "%s/%s", rig.image_dir, name);
+    TEXT_FORMAT(path, "%s/%s", rig.image_dir, name);
     ck_assert_int_eq(fs_write_text(path, text, mode), 0);
     ck_assert_int_eq(chmod(path, mode), 0);
 }
@@ -39,7 +40,7 @@ static void in_image(const char *name, const char *text, mode_t mode)
 static void link_in_image(const char *name, const char *to)
 {
     char path[512];
-    snprintf(path, sizeof(path), "%s/%s", rig.image_dir, name);
+    TEXT_FORMAT(path, "%s/%s", rig.image_dir, name);
     (void)remove_dir(path);
     ck_assert_int_eq(symlink(to, path), 0);
 }
@@ -64,19 +65,16 @@ static void missing_layer(struct rig_spec *spec)
 
 static void linked_proc(struct rig_spec *spec)
 {
-    (void)spec;
     link_in_image("proc", "/etc");
 }
 
 static void linked_sys(struct rig_spec *spec)
 {
-    (void)spec;
     link_in_image("sys", "tmp");
 }
 
 static void linked_dev(struct rig_spec *spec)
 {
-    (void)spec;
     link_in_image("dev", "/../../../tmp");
 }
 
@@ -214,7 +212,7 @@ START_TEST(a_step_fails)
     rig_wait_phase(&rig, 1, RUNTIME_PHASE_FAILED);
     /* Mounting through the image's links did not damage it. */
     char path[512];
-    snprintf(path, sizeof(path), "%s/etc/group", rig.image_dir);
+    TEXT_FORMAT(path, "%s/etc/group", rig.image_dir);
     ck_assert_int_eq(access(path, F_OK), 0);
 }
 END_TEST
@@ -229,8 +227,8 @@ START_TEST(a_start_that_fails_is_retried_by_policy)
     rig_wait_restarts(&rig, 1, 2);
     char path[512];
     char target[512];
-    snprintf(path, sizeof(path), "%s/bin/foo", rig.image_dir);
-    snprintf(target, sizeof(target), "%s/bin/true", rig.image_dir);
+    TEXT_FORMAT(path, "%s/bin/foo", rig.image_dir);
+    TEXT_FORMAT(target, "%s/bin/true", rig.image_dir);
     ck_assert_int_eq(symlink("busybox", path), 0);
     spec.argv[0] = "/bin/foo";
     while (strcmp(rig_pod(&rig, 1)->containers[0].last.reason, "StartError") == 0)
@@ -286,9 +284,9 @@ START_TEST(host_paths_are_checked)
     struct rig_spec spec;
     char path[256];
     char text[128];
-    snprintf(path, sizeof(path), "%s", host_paths[_i].path);
+    TEXT_COPY(path, host_paths[_i].path);
     if (host_paths[_i].message == NULL)
-        snprintf(path, sizeof(path), "%s/%s", rig.dir, host_paths[_i].path);
+        TEXT_FORMAT(path, "%s/%s", rig.dir, host_paths[_i].path);
     struct runtime_volume volume = {.name = "host",
                                     .kind = RUNTIME_VOLUME_HOST_PATH,
                                     .host_path = path,
@@ -304,7 +302,7 @@ START_TEST(host_paths_are_checked)
         rig_wait_phase(&rig, 1, RUNTIME_PHASE_SUCCEEDED);
         return;
     }
-    snprintf(text, sizeof(text), "%s", host_paths[_i].message);
+    TEXT_COPY(text, host_paths[_i].message);
     rig_wait(&rig, waits_with, text, text);
     ck_assert_str_eq(rig_pod(&rig, 1)->status.reason, "FailedCreatePodSandBox");
 }
@@ -318,10 +316,9 @@ START_TEST(a_hung_mount_blocks_only_its_pod)
     const int fuse_fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fuse_fd < 0)
         return;
-    snprintf(nas, sizeof(nas), "%s/nas", rig.dir);
-    snprintf(path, sizeof(path), "%s%s", rig.dir, _i == 2 ? "" : "/nas/media");
-    snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other",
-             fuse_fd);
+    TEXT_FORMAT(nas, "%s/nas", rig.dir);
+    TEXT_FORMAT(path, "%s%s", rig.dir, _i == 2 ? "" : "/nas/media");
+    TEXT_FORMAT(options, "fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other", fuse_fd);
     ck_assert(mkdir(nas, 0755) == 0 && mount("nas", nas, "fuse", 0, options) == 0);
     rig_script(&rig, &spec, 1, "true");
     spec.pod.volumes = &(struct runtime_volume){
@@ -345,7 +342,6 @@ END_TEST
 
 static bool has_no_processes(struct rig *r, void *user)
 {
-    (void)user;
     return !rig_has_processes(r);
 }
 
@@ -396,10 +392,6 @@ END_TEST
 static int no_attach(void *user, int netns_fd, const struct runtime_pod *pod,
                      const struct address *wanted, struct address *ret_address, struct error *error)
 {
-    (void)netns_fd;
-    (void)pod;
-    (void)wanted;
-    (void)ret_address;
     ++*(unsigned *)user;
     return error_set(error, ERROR_LIMIT, "no address today");
 }

@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "rig.h"
 #include "runtime/freeze.h"
 
@@ -33,7 +34,7 @@ static void set_up(bool prefers_v1)
     if (prefers_v1)
         hide_cgroup_v2();
     rig_open(&rig);
-    snprintf(directory, sizeof(directory), "%s/volume", rig.dir);
+    TEXT_FORMAT(directory, "%s/volume", rig.dir);
     ck_assert_int_eq(mkdir(directory, 0777), 0);
 }
 
@@ -63,7 +64,7 @@ static off_t log_bytes(void)
 {
     char path[256];
     struct stat status;
-    snprintf(path, sizeof(path), "%s/log", directory);
+    TEXT_FORMAT(path, "%s/log", directory);
     return stat(path, &status) == 0 ? status.st_size : 0;
 }
 
@@ -79,13 +80,11 @@ static void wait_for_a_write(void)
 
 static void on_requested(void *user)
 {
-    (void)user;
     is_requested = true;
 }
 
 static bool was_requested(struct rig *unused, void *user)
 {
-    (void)unused, (void)user;
     return is_requested;
 }
 
@@ -108,7 +107,6 @@ static enum error_code end(void)
 
 static bool has_passed(struct rig *unused, void *user)
 {
-    (void)unused;
     return uv_now(&rig.loop) >= *(uint64_t *)user;
 }
 

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -254,8 +255,8 @@ static pid_t find_pid(unsigned number)
     char text[64] = "";
     static const char *const mounts[] = {"unified", "pids", "."};
     for (size_t i = 0; i < 3 && text[0] == 0; i++) {
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/%s/pods/%s/main.0/cgroup.procs", mounts[i],
-                 rig.cgroup_parent, rig_id(number));
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/%s/pods/%s/main.0/cgroup.procs", mounts[i],
+                    rig.cgroup_parent, rig_id(number));
         FILE *file = fopen(path, "re");
         if (file != NULL && fgets(text, sizeof(text), file) == NULL)
             text[0] = 0;
@@ -289,12 +290,12 @@ START_TEST(a_killed_agents_pods_are_adopted)
     /* Logging continues, and no output from the gap is missing. */
     char *before = rig_log(&rig, 1, NULL);
     char wanted[32];
-    snprintf(wanted, sizeof(wanted), "line %u\n", 40u);
+    TEXT_FORMAT(wanted, "line %u\n", 40u);
     mem_free(before);
     rig_wait_log(&rig, 1, wanted);
     char *text = rig_log(&rig, 1, NULL);
     for (unsigned line = 1; line <= 40; line++) {
-        snprintf(wanted, sizeof(wanted), "line %u\n", line);
+        TEXT_FORMAT(wanted, "line %u\n", line);
         ck_assert_ptr_nonnull(strstr(text, wanted));
     }
     mem_free(text);
@@ -434,8 +435,8 @@ START_TEST(a_shim_of_another_build_is_reported)
     rig_open(&rig);
     ck_assert_ptr_null(strstr(rig.problem, "another build"));
     rig_close(&rig);
-    snprintf(other, sizeof(other), "%s/other", rig.dir);
-    snprintf(command, sizeof(command), "(cat /proc/%d/exe; echo more) >%s", (int)getpid(), other);
+    TEXT_FORMAT(other, "%s/other", rig.dir);
+    TEXT_FORMAT(command, "(cat /proc/%d/exe; echo more) >%s", (int)getpid(), other);
     ck_assert_int_eq(system(command), 0);
     rig.config.shim_exe = other;
     rig_open(&rig);
@@ -463,7 +464,7 @@ static bool is_dead(pid_t pid)
 {
     char path[64];
     char state = 'Z';
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+    TEXT_FORMAT(path, "/proc/%d/stat", (int)pid);
     FILE *file = fopen(path, "re");
     if (file != NULL && fscanf(file, "%*d (%*[^)]) %c", &state) != 1)
         state = 'Z';
@@ -517,12 +518,11 @@ START_TEST(a_killed_pause_process_restarts_the_pod)
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 1, "up");
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/pods/%s/cgroup.procs", rig.cgroup_parent,
-             rig_id(1));
+    TEXT_FORMAT(path, "/sys/fs/cgroup/pids/%s/pods/%s/cgroup.procs", rig.cgroup_parent, rig_id(1));
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/pods/%s/_pause/cgroup.procs",
-                 rig.cgroup_parent, rig_id(1));
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/pods/%s/_pause/cgroup.procs", rig.cgroup_parent,
+                    rig_id(1));
         file = fopen(path, "re");
     }
     ck_assert_ptr_nonnull(file);
@@ -568,7 +568,7 @@ START_TEST(a_damaged_spec_is_set_aside)
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 1, "up");
     rig_close(&rig);
-    snprintf(path, sizeof(path), "%s/pods/%s/pod", rig.data_dir, rig_id(1));
+    TEXT_FORMAT(path, "%s/pods/%s/pod", rig.data_dir, rig_id(1));
     FILE *file = fopen(path, "r+e");
     ck_assert_ptr_nonnull(file);
     fseek(file, 40, SEEK_SET);
@@ -578,7 +578,7 @@ START_TEST(a_damaged_spec_is_set_aside)
     ck_assert(!rig_pod(&rig, 1)->adopted);
     ck_assert_uint_eq(rig.problems_count, 1);
     ck_assert_ptr_nonnull(strstr(rig.problem, "is corrupt"));
-    snprintf(path, sizeof(path), "%s/corrupt/%s.0/pod", rig.data_dir, rig_id(1));
+    TEXT_FORMAT(path, "%s/corrupt/%s.0/pod", rig.data_dir, rig_id(1));
     ck_assert_int_eq(access(path, R_OK), 0);
     while (rig_has_processes(&rig))
         uv_run(&rig.loop, UV_RUN_NOWAIT);

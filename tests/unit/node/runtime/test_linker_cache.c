@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/program.h"
 #include "policy/linker_cache.h"
@@ -15,7 +16,7 @@ static char cache_path[64];
 
 static void setup(void)
 {
-    (void)snprintf(cache_path, sizeof(cache_path), "/tmp/shoal-test-cache-XXXXXX");
+    TEXT_FORMAT(cache_path, "/tmp/shoal-test-cache-XXXXXX");
     ck_assert_int_eq(close(mkstemp(cache_path)), 0);
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "rig.h"
 
@@ -21,9 +22,9 @@ static struct rig rig;
 static void write_profile(const char *name, const char *text)
 {
     char path[300];
-    snprintf(path, sizeof(path), "%s/seccomp/subdir", rig.data_dir);
+    TEXT_FORMAT(path, "%s/seccomp/subdir", rig.data_dir);
     ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
-    snprintf(path, sizeof(path), "%s/seccomp/%s", rig.data_dir, name);
+    TEXT_FORMAT(path, "%s/seccomp/%s", rig.data_dir, name);
     ck_assert_int_eq(fs_write_text(path, text, 0600), 0);
 }
 
@@ -83,7 +84,6 @@ END_TEST
 
 static bool is_ready(struct rig *the_rig, void *user)
 {
-    (void)user;
     return rig_pod(the_rig, 1)->status.ready;
 }
 
@@ -138,9 +138,9 @@ START_TEST(a_profile_must_be_inside_the_directory)
 {
     struct rig_spec spec;
     char path[300], outside[300];
-    snprintf(outside, sizeof(outside), "%s/outside.json", rig.dir);
+    TEXT_FORMAT(outside, "%s/outside.json", rig.dir);
     ck_assert_int_eq(fs_write_text(outside, OPEN, 0600), 0);
-    snprintf(path, sizeof(path), "%s/seccomp/link.json", rig.data_dir);
+    TEXT_FORMAT(path, "%s/seccomp/link.json", rig.data_dir);
     ck_assert_int_eq(symlink(outside, path), 0);
     make_spec(&spec, 1, _i == 0 ? "link.json" : "subdir", "true");
     rig_start(&rig, &spec);

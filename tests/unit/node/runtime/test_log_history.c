@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "rig.h"
 
@@ -18,7 +19,7 @@ static char log_dir[200];
 static void set_up(void)
 {
     rig_init(&rig);
-    snprintf(log_dir, sizeof(log_dir), "%s/log", rig.dir);
+    TEXT_FORMAT(log_dir, "%s/log", rig.dir);
     rig.config.log_dir = log_dir;
     rig.config.log_retention_ms = 3600000;
     rig.config.log_budget_bytes = 1024 * KIB;
@@ -39,7 +40,7 @@ static size_t count_files(const char *pattern)
 {
     char path[400];
     glob_t found;
-    snprintf(path, sizeof(path), "%s/%s", log_dir, pattern);
+    TEXT_FORMAT(path, "%s/%s", log_dir, pattern);
     size_t count = glob(path, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
     globfree(&found);
     return count;
@@ -88,7 +89,6 @@ static bool read_archive(void *context, const struct log_source *source)
 static bool has_read(struct rig *unused, void *user)
 {
     struct reading *reading = user;
-    (void)unused;
     return runtime_each_log(rig.runtime, reading->namespace_name, NULL, read_archive, reading);
 }
 
@@ -102,7 +102,6 @@ static void expect_archives(const char *namespace_name, const char *expected)
 
 static bool has_no_archives(struct rig *unused, void *user)
 {
-    (void)unused, (void)user;
     return count_files("shoal/*") == 0;
 }
 
@@ -154,9 +153,9 @@ END_TEST
 START_TEST(a_read_error_does_not_delete_an_archive)
 {
     char path[300];
-    snprintf(path, sizeof(path), "%s/shoal/%064d/pod.json", log_dir, 1);
+    TEXT_FORMAT(path, "%s/shoal/%064d/pod.json", log_dir, 1);
     ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
-    snprintf(path, sizeof(path), "%s/shoal/%064d/main", log_dir, 2);
+    TEXT_FORMAT(path, "%s/shoal/%064d/main", log_dir, 2);
     ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
     rig_open(&rig);
     run_and_remove(1, "a", "echo new");
@@ -178,14 +177,13 @@ END_TEST
 
 static bool has_one_archive(struct rig *unused, void *user)
 {
-    (void)unused, (void)user;
     return count_files("shoal/*") <= 1;
 }
 
 static void write_ballast(size_t size_bytes)
 {
     char path[300];
-    snprintf(path, sizeof(path), "%s/ballast", log_dir);
+    TEXT_FORMAT(path, "%s/ballast", log_dir);
     char *ballast = memset(mem_alloc(1, size_bytes + 1), 'x', size_bytes);
     ck_assert_int_eq(fs_write_text(path, ballast, 0600), 0);
     mem_free(ballast);
@@ -206,7 +204,6 @@ END_TEST
 
 static bool is_disk_low(struct rig *unused, void *user)
 {
-    (void)unused, (void)user;
     return runtime_log_disk_is_low(rig.runtime);
 }
 
@@ -263,13 +260,11 @@ END_TEST
 
 static bool is_at_rest(struct rig *unused, void *number)
 {
-    (void)unused;
     return rig_pod(&rig, *(unsigned *)number)->status.is_at_rest;
 }
 
 static bool has_no_pods(struct rig *unused, void *user)
 {
-    (void)unused, (void)user;
     return runtime_pods_count(rig.runtime) == 0;
 }
 
@@ -291,7 +286,6 @@ static bool take_cursor(void *cursor, const struct log_source *source)
 
 static bool has_first_cursor(struct rig *unused, void *cursor)
 {
-    (void)unused;
     return runtime_each_log(rig.runtime, "a", NULL, take_cursor, cursor);
 }
 
@@ -341,7 +335,7 @@ START_TEST(a_damaged_retired_pod_can_be_removed)
     rig_open(&rig);
     run_and_retire(1);
     rig_wait(&rig, has_no_pods, NULL, "the retirement");
-    snprintf(path, sizeof(path), "%s/pods/%s/pod", rig.data_dir, rig_id(1));
+    TEXT_FORMAT(path, "%s/pods/%s/pod", rig.data_dir, rig_id(1));
     ck_assert_int_eq(unlink(path), 0);
     rig_stop(&rig, 1, 0);
     rig_wait_gone(&rig, 1);

@@ -53,7 +53,6 @@ static void drain(struct follower *follower)
 static bool has_ended(struct rig *r, void *user)
 {
     struct follower *follower = user;
-    (void)r;
     if (follower->wakes > 0) {
         follower->wakes = 0;
         drain(follower);

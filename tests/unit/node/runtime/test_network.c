@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "network/podnet.h"
 #include "os/file.h"
@@ -142,7 +143,7 @@ START_TEST(a_sandbox_without_a_recorded_address_is_not_adopted)
     wait_ready(1);
     rig_close(&rig);
     podnet_close(rig.podnet);
-    (void)snprintf(path, sizeof(path), "%s/pods/%s/record", rig.data_dir, rig_id(1));
+    TEXT_FORMAT(path, "%s/pods/%s/record", rig.data_dir, rig_id(1));
     ck_assert_int_eq(unlink(path), 0);
     rig_open_podnet(&rig);
     rig_open(&rig);
@@ -231,7 +232,6 @@ static int attach_slowly(void *user, int netns_fd, const struct runtime_pod *pod
 
 static bool has_lasting_status(struct rig *r, void *user)
 {
-    (void)user;
     return rig_pod(r, 1)->reports_count > 0 && !rig_pod(r, 1)->status.is_transient;
 }
 
@@ -334,7 +334,7 @@ START_TEST(the_pod_ip_expands_inside_strings)
     char ip[INET_ADDRSTRLEN];
     char wanted[256];
     inet_ntop(AF_INET, rig_pod(&rig, 1)->status.ip.ip + 12, ip, sizeof(ip));
-    snprintf(wanted, sizeof(wanted), "%s\nhttp://%s:80 %s\n--bind=%s\n", ip, ip, ip, ip);
+    TEXT_FORMAT(wanted, "%s\nhttp://%s:80 %s\n--bind=%s\n", ip, ip, ip, ip);
     char *text = rig_log(&rig, 1, NULL);
     ck_assert_str_eq(text, wanted);
     mem_free(text);
@@ -776,7 +776,6 @@ END_TEST
 
 static bool all_running(struct rig *r, void *user)
 {
-    (void)user;
     for (unsigned i = 0; i < MANY; i++)
         if (rig_pod(r, 1000 + i)->status.phase != RUNTIME_PHASE_RUNNING)
             return false;
@@ -785,7 +784,6 @@ static bool all_running(struct rig *r, void *user)
 
 static bool all_gone(struct rig *r, void *user)
 {
-    (void)user;
     for (unsigned i = 0; i < MANY; i++)
         if (!rig_pod(r, 1000 + i)->status.gone)
             return false;

@@ -20,7 +20,7 @@ static void misbehave(struct bytes setup, struct tcp_response *response, void *r
     if (strcmp(fault, "crash") == 0)
         _exit(1);
     if (strcmp(fault, "slow") == 0) {
-        (void)usleep(TIMEOUT_S * 1100000);
+        usleep(TIMEOUT_S * 1100000);
         strcpy(reply->message, "late");
         return;
     }
@@ -33,7 +33,6 @@ static void misbehave(struct bytes setup, struct tcp_response *response, void *r
 
 static int serve(struct worker_task *task, struct error *error)
 {
-    (void)error;
     tcp_parser_serve(task, misbehave);
 }
 

@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include "base/text.h"
 #include "runtime/root.h"
 
 static char dir[] = "/tmp/shoal-root-XXXXXX";
@@ -30,7 +31,7 @@ static void remove_root(void)
 {
     char command[PATH_MAX];
     ck_assert_int_eq(close(root_fd), 0);
-    snprintf(command, sizeof(command), "rm -rf %s", dir);
+    TEXT_FORMAT(command, "rm -rf %s", dir);
     ck_assert_int_eq(system(command), 0);
 }
 
@@ -38,8 +39,8 @@ static void remove_root(void)
 static pid_t begin_renaming(void)
 {
     char from[PATH_MAX], to[PATH_MAX];
-    snprintf(from, sizeof(from), "%s/from", dir);
-    snprintf(to, sizeof(to), "%s/to", dir);
+    TEXT_FORMAT(from, "%s/from", dir);
+    TEXT_FORMAT(to, "%s/to", dir);
     ck_assert_int_eq(mkdir(from, 0755), 0);
     pid_t pid = fork();
     if (pid == 0)

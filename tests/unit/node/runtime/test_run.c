@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -393,7 +394,7 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
                      "Usage of EmptyDir volume \"scratch\" exceeds the limit \"1Mi\".");
     ck_assert_str_eq(pod->containers[0].last.reason, "Evicted");
     ck_assert_uint_eq(pod->containers[0].restart_count, 0);
-    snprintf(path, sizeof(path), "%s/pods/%s/volumes", rig.data_dir, rig_id(1));
+    TEXT_FORMAT(path, "%s/pods/%s/volumes", rig.data_dir, rig_id(1));
     for (int tries = 0; tries < 100 && access(path, F_OK) == 0; tries++)
         uv_run(&rig.loop, UV_RUN_ONCE);
     ck_assert_int_lt(access(path, F_OK), 0);
@@ -547,9 +548,9 @@ START_TEST(the_image_is_never_modified)
                                "test -e /etc/passwd || echo gone");
     ck_assert_str_eq(text, "0\ngone\n");
     mem_free(text);
-    snprintf(path, sizeof(path), "%s/etc/passwd", rig.image_dir);
+    TEXT_FORMAT(path, "%s/etc/passwd", rig.image_dir);
     ck_assert_int_eq(access(path, F_OK), 0);
-    snprintf(path, sizeof(path), "%s/new", rig.image_dir);
+    TEXT_FORMAT(path, "%s/new", rig.image_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
 }
 END_TEST

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "os/file.h"
 #include "rig.h"
@@ -147,9 +148,9 @@ static char secret_dir[256];
 static void hide_secret(void)
 {
     char path[512];
-    snprintf(secret_dir, sizeof(secret_dir), "%s/secret", rig.dir);
+    TEXT_FORMAT(secret_dir, "%s/secret", rig.dir);
     ck_assert_int_eq(fs_create_dirs(secret_dir, 0777), 0);
-    snprintf(path, sizeof(path), "%s/word", secret_dir);
+    TEXT_FORMAT(path, "%s/word", secret_dir);
     ck_assert_int_eq(fs_write_text(path, "the secret\n", 0666), 0);
 }
 
@@ -158,10 +159,10 @@ static void check_secret(const char *text)
     char path[512];
     char read[64];
     ck_assert_msg(strstr(text, "the secret") == NULL, "%s", text);
-    snprintf(path, sizeof(path), "%s/word", secret_dir);
+    TEXT_FORMAT(path, "%s/word", secret_dir);
     ck_assert_int_gt(file_read_string(AT_FDCWD, path, read, sizeof(read)), 0);
     ck_assert_str_eq(read, "the secret\n");
-    snprintf(path, sizeof(path), "%s/new", secret_dir);
+    TEXT_FORMAT(path, "%s/new", secret_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
 }
 
@@ -173,10 +174,9 @@ START_TEST(no_host_directory_is_open)
         struct rig_spec spec;
         char cwd[64];
         char script[256];
-        snprintf(cwd, sizeof(cwd), "/proc/self/fd/%d", fd);
-        snprintf(script, sizeof(script),
-                 "cat ../../../../../../../..%s/word; cat .%s/word; touch ./x", secret_dir,
-                 secret_dir);
+        TEXT_FORMAT(cwd, "/proc/self/fd/%d", fd);
+        TEXT_FORMAT(script, "cat ../../../../../../../..%s/word; cat .%s/word; touch ./x",
+                    secret_dir, secret_dir);
         rig_script(&rig, &spec, 100 + (unsigned)fd, script);
         spec.containers[0].cwd = cwd;
         rig_start(&rig, &spec);
@@ -199,11 +199,11 @@ START_TEST(links_cannot_escape)
     char outside[512];
     struct rig_spec spec;
     hide_secret();
-    snprintf(path, sizeof(path), "%s/trap", rig.image_dir);
+    TEXT_FORMAT(path, "%s/trap", rig.image_dir);
     ck_assert_int_eq(symlink(secret_dir, path), 0);
-    snprintf(path, sizeof(path), "%s/climb", rig.image_dir);
+    TEXT_FORMAT(path, "%s/climb", rig.image_dir);
     ck_assert_int_eq(symlink("../../../../../../../../../..", path), 0);
-    snprintf(outside, sizeof(outside), "/climb%s/deep", secret_dir);
+    TEXT_FORMAT(outside, "/climb%s/deep", secret_dir);
     static const struct runtime_volume volumes[] = {{.name = "disk"}};
     struct runtime_mount mounts[] = {{.volume = "disk", .target = "/trap/point"},
                                      {.volume = "disk", .target = outside}};
@@ -219,9 +219,9 @@ START_TEST(links_cannot_escape)
     ck_assert_ptr_nonnull(strstr(text, "done"));
     check_secret(text);
     mem_free(text);
-    snprintf(path, sizeof(path), "%s/point", secret_dir);
+    TEXT_FORMAT(path, "%s/point", secret_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
-    snprintf(path, sizeof(path), "%s/deep", secret_dir);
+    TEXT_FORMAT(path, "%s/deep", secret_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
 }
 END_TEST
@@ -236,8 +236,8 @@ START_TEST(a_sub_path_stays_in_its_volume)
     static const struct runtime_mount all[] = {{.volume = "disk", .target = "/d"}};
     static const struct runtime_mount sub[] = {
         {.volume = "disk", .target = "/s", .sub_path = "link"}};
-    snprintf(script, sizeof(script), "rm -rf /d/link; mkdir -p /d%s; /bin/busybox ln -s %s /d/link",
-             secret_dir, secret_dir);
+    TEXT_FORMAT(script, "rm -rf /d/link; mkdir -p /d%s; /bin/busybox ln -s %s /d/link", secret_dir,
+                secret_dir);
     argv[2] = script;
     rig_script(&rig, &spec, 1, "cat /s/word; touch /s/new; echo done");
     spec.containers[1] = spec.containers[0];
@@ -272,7 +272,7 @@ START_TEST(the_shim_cannot_be_overwritten)
     /* It ran either the sealed in-memory copy with an invalid command line, or nothing. */
     ck_assert_int_ne(rig_pod(&rig, 1)->containers[0].last.exit_code, 0);
     char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/exe", (int)rig_shim_pid(&rig));
+    TEXT_FORMAT(path, "/proc/%d/exe", (int)rig_shim_pid(&rig));
     ck_assert_int_lt(open(path, O_WRONLY | O_CLOEXEC), 0);
     char target[256];
     ssize_t length = readlink(path, target, sizeof(target) - 1);
@@ -289,7 +289,7 @@ static void copy_into_image(const char *from, const char *name)
     struct error error;
     ck_assert_msg(file_read(AT_FDCWD, from, O_NONBLOCK, 16 << 20, &program, &error) == 0, "%s",
                   error.message);
-    snprintf(path, sizeof(path), "%s/%s", rig.image_dir, name);
+    TEXT_FORMAT(path, "%s/%s", rig.image_dir, name);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0755);
     ck_assert_int_eq(write(fd, program.data, program.size_bytes), (ssize_t)program.size_bytes);
     close(fd);
@@ -306,7 +306,7 @@ START_TEST(an_exec_leaks_nothing_from_the_host)
     char path[512];
     struct rig_spec spec;
     copy_into_image(REACH_PROGRAM, "bin/reach");
-    snprintf(path, sizeof(path), "%s/spy", rig.image_dir);
+    TEXT_FORMAT(path, "%s/spy", rig.image_dir);
     ck_assert_int_eq(mkdir(path, 0755), 0);
     rig_script(&rig, &spec, 1, "");
     spec.containers[0].argv = argv;
@@ -329,11 +329,11 @@ START_TEST(chroot_cannot_escape)
 {
     hide_secret();
     char script[1024];
-    snprintf(script, sizeof(script),
-             "mkdir -p /j/bin; /bin/busybox cp /bin/busybox /j/bin/; cd /; "
-             "for i in 1 2 3; do cat ../../../../../../..%s/word; done; "
-             "chroot /j /bin/busybox cat ../../../../../../..%s/word; echo done",
-             secret_dir, secret_dir);
+    TEXT_FORMAT(script,
+                "mkdir -p /j/bin; /bin/busybox cp /bin/busybox /j/bin/; cd /; "
+                "for i in 1 2 3; do cat ../../../../../../..%s/word; done; "
+                "chroot /j /bin/busybox cat ../../../../../../..%s/word; echo done",
+                secret_dir, secret_dir);
     char *text = rig_run(&rig, script);
     ck_assert_ptr_nonnull(strstr(text, "done"));
     check_secret(text);

@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
+#include "base/text.h"
 #include "common/fs.h"
 #include "remove_dir.h"
 #include "runtime/runtime.h"
@@ -50,11 +51,11 @@ static void start_shim(uint32_t its_protocol)
 {
     protocol = its_protocol;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    snprintf(dir, sizeof(dir), "/tmp/shoal-test-XXXXXX");
+    TEXT_FORMAT(dir, "/tmp/shoal-test-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
-    snprintf(address.sun_path, sizeof(address.sun_path), "%s/shim", dir);
+    TEXT_FORMAT(address.sun_path, "%s/shim", dir);
     ck_assert_int_eq(mkdir(address.sun_path, 0700), 0);
-    snprintf(address.sun_path, sizeof(address.sun_path), "%s/shim/socket", dir);
+    TEXT_FORMAT(address.sun_path, "%s/shim/socket", dir);
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
     ck_assert_int_eq(listen(listener, 1), 0);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "os/file.h"
 #include "policy/id_ranges.h"
@@ -21,8 +22,8 @@ static void set_up(void)
     rig_init(&rig);
     rig_open(&rig);
     ck_assert_msg(runtime_try_users(rig.data_dir, &error) == 0, "%s", error.message);
-    snprintf(host_dir, sizeof(host_dir), "%s/host", rig.dir);
-    snprintf(path, sizeof(path), "%s/theirs", host_dir);
+    TEXT_FORMAT(host_dir, "%s/host", rig.dir);
+    TEXT_FORMAT(path, "%s/theirs", host_dir);
     ck_assert_int_eq(fs_create_dirs(host_dir, 0755), 0);
     ck_assert_int_eq(fs_write_text(path, "of user 7\n", 0600), 0);
     ck_assert_int_eq(chown(path, 7, 8), 0);
@@ -140,15 +141,14 @@ END_TEST
 static void check_ids_on_node(pid_t pid, uint32_t base)
 {
     char path[64], text[4096], expected[64];
-    snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
-    snprintf(expected, sizeof(expected), "Uid:\t%u\t%u\t%u\t%u\n", base, base, base, base);
+    TEXT_FORMAT(path, "/proc/%d/status", (int)pid);
+    TEXT_FORMAT(expected, "Uid:\t%u\t%u\t%u\t%u\n", base, base, base, base);
     ck_assert_int_gt(file_read_string(AT_FDCWD, path, text, sizeof(text)), 0);
     ck_assert_msg(strstr(text, expected) != NULL, "not %s but %s", expected, text);
 }
 
 static bool is_ready(struct rig *the_rig, void *user)
 {
-    (void)user;
     return rig_pod(the_rig, 1)->status.ready;
 }
 
@@ -169,7 +169,7 @@ START_TEST(host_ids_are_mapped_and_stable)
     rig_start(&rig, &spec);
     rig_wait(&rig, is_ready, NULL, "ready by an exec");
     check_ids_on_node(rig_pod(&rig, 1)->containers[0].pid, spec.pod.users_base);
-    snprintf(path, sizeof(path), "%s/new", host_dir);
+    TEXT_FORMAT(path, "%s/new", host_dir);
     ck_assert_int_eq(stat(path, &status), 0);
     ck_assert_uint_eq(status.st_uid, 0);
     make_spec(&other, 2, "true");

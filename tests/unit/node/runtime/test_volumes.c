@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "common/fs.h"
 #include "os/file.h"
 #include "rig.h"
@@ -21,7 +22,7 @@ static const char *const layers[] = {top, bottom};
 static void write_file(const char *layer, const char *name, const char *text, mode_t mode)
 {
     char path[400];
-    snprintf(path, sizeof(path), "%s/%s", layer, name);
+    TEXT_FORMAT(path, "%s/%s", layer, name);
     *strrchr(path, '/') = '\0';
     ck_assert_int_eq(fs_create_dirs(path, 0755), 0);
     path[strlen(path)] = '/';
@@ -36,14 +37,14 @@ static void set_up(void)
     char path[300];
     rig_init(&rig);
     rig_open(&rig);
-    snprintf(top, sizeof(top), "%s/top", rig.dir);
-    snprintf(bottom, sizeof(bottom), "%s/bottom", rig.dir);
+    TEXT_FORMAT(top, "%s/top", rig.dir);
+    TEXT_FORMAT(bottom, "%s/bottom", rig.dir);
     write_file(bottom, "model/weights", "old\n", 0644);
     write_file(bottom, "model/size", "7\n", 0600);
     write_file(bottom, "gone", "x", 0644);
     write_file(bottom, "bin/hello", "#!/bin/sh\necho hello\n", 04755);
     write_file(top, "model/weights", "new\n", 0644);
-    snprintf(path, sizeof(path), "%s/gone", top);
+    TEXT_FORMAT(path, "%s/gone", top);
     ck_assert_int_eq(mknod(path, S_IFCHR, makedev(0, 0)), 0);
 }
 
@@ -182,11 +183,11 @@ START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
     static char names[POD_VOLUMES_MAX][16], layer[100];
     const char *many[RUNTIME_LAYERS_MAX];
     struct rig_spec spec;
-    snprintf(layer, sizeof(layer), "/%090d", 0);
+    TEXT_FORMAT(layer, "/%090d", 0);
     for (size_t i = 0; i < RUNTIME_LAYERS_MAX; i++)
         many[i] = layer;
     for (size_t i = 0; i < POD_VOLUMES_MAX; i++) {
-        snprintf(names[i], sizeof(names[i]), "v%zu", i);
+        TEXT_FORMAT(names[i], "v%zu", i);
         volumes[i] = (struct runtime_volume){.name = names[i],
                                              .kind = RUNTIME_VOLUME_IMAGE,
                                              .layers = many,
@@ -207,7 +208,7 @@ static char shared_dir[256];
 /* Creates a host directory on a mount with the given propagation. */
 static void make_shared_dir(unsigned long propagation)
 {
-    snprintf(shared_dir, sizeof(shared_dir), "%s/shared", rig.dir);
+    TEXT_FORMAT(shared_dir, "%s/shared", rig.dir);
     ck_assert_int_eq(fs_create_dirs(shared_dir, 0755), 0);
     ck_assert_int_eq(mount(shared_dir, shared_dir, NULL, MS_BIND, NULL), 0);
     ck_assert_int_eq(mount(NULL, shared_dir, NULL, propagation, NULL), 0);
@@ -215,14 +216,13 @@ static void make_shared_dir(unsigned long propagation)
 
 static bool has_file(struct rig *the_rig, void *user)
 {
-    (void)the_rig;
     return access(user, F_OK) == 0;
 }
 
 static void wait_file(const char *name)
 {
     char path[400];
-    snprintf(path, sizeof(path), "%s/%s", shared_dir, name);
+    TEXT_FORMAT(path, "%s/%s", shared_dir, name);
     rig_wait(&rig, has_file, path, name);
 }
 
@@ -418,7 +418,7 @@ START_TEST(the_console_is_not_propagated_to_the_host)
     char path[300];
     struct rig_spec spec;
     make_shared_dir(MS_SHARED);
-    snprintf(path, sizeof(path), "%s/ptmx", shared_dir);
+    TEXT_FORMAT(path, "%s/ptmx", shared_dir);
     ck_assert_int_eq(mknod(path, S_IFCHR | 0666, makedev(5, 2)), 0);
     rig_script(&rig, &spec, 1, "exec sleep 1000");
     spec.pod.volumes = volumes;
@@ -440,7 +440,7 @@ static char volume_dir[256];
 
 static void create_volume(void)
 {
-    snprintf(volume_dir, sizeof(volume_dir), "%s/volume", rig.dir);
+    TEXT_FORMAT(volume_dir, "%s/volume", rig.dir);
     ck_assert_int_eq(mkdir(volume_dir, 0755), 0);
 }
 
@@ -471,11 +471,11 @@ START_TEST(an_empty_volume_gets_the_files_of_the_image)
     char path[300];
     create_volume();
     write_file(bottom, "model/deleted", "x", 0644);
-    snprintf(path, sizeof(path), "%s/model/deleted", top);
+    TEXT_FORMAT(path, "%s/model/deleted", top);
     ck_assert_int_eq(mknod(path, S_IFCHR, makedev(0, 0)), 0);
-    snprintf(path, sizeof(path), "%s/model/link", top);
+    TEXT_FORMAT(path, "%s/model/link", top);
     ck_assert_int_eq(symlink("/etc", path), 0);
-    snprintf(path, sizeof(path), "%s/model", top);
+    TEXT_FORMAT(path, "%s/model", top);
     ck_assert_int_eq(chown(path, 70, 71) | chmod(path, 02750), 0);
     start_seeded(1, "/model", _i, "cd /model; cat weights; stat -c '%n %u:%g %A' . *");
     expect_log("new\n. 70:71 drwxr-s---\nlink 0:0 lrwxrwxrwx\nsize 0:0 -rw-------\n"
@@ -493,14 +493,13 @@ START_TEST(a_volume_with_data_is_not_seeded)
     start_seeded(1, "/model", false, "ls /model");
     expect_log("mine\n");
     char path[300];
-    snprintf(path, sizeof(path), "%s.seed", volume_dir);
+    TEXT_FORMAT(path, "%s.seed", volume_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
 }
 END_TEST
 
 static bool volume_is_unused(struct rig *own, void *user)
 {
-    (void)user;
     return !runtime_uses_path(own->runtime, volume_dir);
 }
 
@@ -530,7 +529,7 @@ START_TEST(a_link_in_the_image_does_not_lead_to_the_host)
 {
     char path[300];
     create_volume();
-    snprintf(path, sizeof(path), "%s/link", top);
+    TEXT_FORMAT(path, "%s/link", top);
     ck_assert_int_eq(symlink(bottom, path), 0);
     start_seeded(1, "/link", false, "ls /link/; echo done");
     expect_log("done\n");
@@ -560,7 +559,7 @@ static const char *files_of(const char *items)
     static char directory[256];
     static unsigned count;
     char path[64], text[64];
-    snprintf(directory, sizeof(directory), "%s/files-%u", rig.dir, ++count);
+    TEXT_FORMAT(directory, "%s/files-%u", rig.dir, ++count);
     for (int length; sscanf(items, " %63[^=]=%63s%n", path, text, &length) == 2; items += length)
         write_file(directory, path, text, 0644);
     return access(directory, F_OK) == 0 ? directory : NULL;
@@ -647,8 +646,7 @@ static void run_copy_step(unsigned number, const struct copy_step *step)
                                           .kind = RUNTIME_VOLUME_HOST_PATH,
                                           .host_path = volume_dir,
                                           .persistent = true};
-    snprintf(script, sizeof(script), "cd /work && %strue",
-             step->script != NULL ? step->script : "");
+    TEXT_FORMAT(script, "cd /work && %strue", step->script != NULL ? step->script : "");
     rig_script(&rig, &spec, number, script);
     spec.pod.volumes = &volume;
     spec.pod.volumes_count = 1;
@@ -679,7 +677,7 @@ START_TEST(a_volume_follows_the_changes_of_its_files)
     write_file(rig.dir, "outside/victim", "safe", 0644);
     for (unsigned i = 0; i < 4 && copy_histories[_i][i].container != NULL; i++)
         run_copy_step(i + 1, &copy_histories[_i][i]);
-    snprintf(path, sizeof(path), "%s/outside/victim", rig.dir);
+    TEXT_FORMAT(path, "%s/outside/victim", rig.dir);
     (void)file_read_string(AT_FDCWD, path, text, sizeof(text));
     ck_assert_str_eq(text, "safe");
 }

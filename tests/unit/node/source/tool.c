@@ -13,14 +13,12 @@
 
 static int collect(void *listing, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)error;
     buf_append(listing, data, size_bytes);
     return 0;
 }
 
 static uint64_t locate(void *client, const struct image_tree_transfer *transfer)
 {
-    (void)client, (void)transfer;
     return 0;
 }
 
@@ -31,7 +29,6 @@ static int read_file(void *client, struct image_tree_transfer *transfer, struct 
 
 static int proceed(void *client, struct error *error)
 {
-    (void)client, (void)error;
     return 0;
 }
 

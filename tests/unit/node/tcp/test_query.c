@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "query_internal.h"
 #include "tcp/parser.h"
 
@@ -36,17 +37,16 @@ static void obey(struct bytes setup, struct tcp_response *response, void *result
     if (order == 'r' || order == 'w')
         (void)packet_send(agent_fd, order == 'r' ? PACKET_RESULT : PACKET_DATA, setup);
     if (order == 'd')
-        (void)close(agent_fd);
+        close(agent_fd);
     if (order == 'p')
         (void)tcp_response_read(response, &data);
     if (order != 'o' && (order != 'p' || is_stubborn))
-        (void)sleep(600);
+        sleep(600);
     *(pid_t *)result = getpid();
 }
 
 static int serve(struct worker_task *task, struct error *error)
 {
-    (void)error;
     agent_fd = task->input_fd;
     tcp_parser_serve(task, obey);
 }
@@ -70,7 +70,6 @@ struct attempt {
 
 static void on_done(void *user, enum tcp_outcome outcome, const void *result, const char *message)
 {
-    (void)message;
     *(struct attempt *)user = (struct attempt){NULL, outcome, result ? *(const pid_t *)result : 0};
 }
 
@@ -92,7 +91,7 @@ static void start(struct attempt *attempt, const char *namespace_name, int pod,
 static pid_t await(const struct attempt *attempt, enum tcp_outcome outcome)
 {
     while (attempt->query != NULL)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
     ck_assert_int_eq(attempt->outcome, outcome);
     return attempt->pid;
 }
@@ -152,7 +151,7 @@ START_TEST(a_pod_stalls_only_its_share_of_workers)
     for (size_t i = 0; i < count; i++)
         start(&attempts[i], "a", 1, "hang");
     while (TAILQ_EMPTY(&parsers->waiting))
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
     (void)query_healthy_pod("a");
     TAILQ_FOREACH (parser, &parsers->all, link)
         stalled_count += parser->user != NULL;
@@ -190,10 +189,10 @@ START_TEST(a_slow_pod_costs_no_new_worker)
     const pid_t pid = query_healthy_pod("a");
     start(&attempt, "a", 1, _i == 0 ? "partial" : "partial, then hang");
     while (busy_count() == 0 || tcp_query_take_delay_ms(attempt.query) > 0)
-        (void)uv_run(&loop, UV_RUN_NOWAIT);
+        uv_run(&loop, UV_RUN_NOWAIT);
     tcp_query_cancel(attempt.query);
     while (busy_count() > 0)
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
     ck_assert_int_eq(query_healthy_pod("a") == pid, _i == 0);
 }
 END_TEST
@@ -206,7 +205,7 @@ START_TEST(a_namespace_gets_workers_slowly_and_then_one_per_pod)
     for (int i = 0; i < count; i++)
         start(&attempts[i], "a", 1 + i % pods_count, "partial");
     while (!TAILQ_EMPTY(&parsers->waiting) || busy_count() == 0) {
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        uv_run(&loop, UV_RUN_ONCE);
         ck_assert_uint_le(busy_count(), 1 + (uv_now(&loop) - began_ms) / QUEUE_MS);
         ck_assert_int_lt((int)busy_count(), TCP_QUERY_WORKERS_CROWDED + pods_count);
     }
@@ -219,7 +218,7 @@ END_TEST
 START_TEST(an_idle_worker_that_exits_is_replaced)
 {
     ck_assert_int_eq(kill(query_healthy_pod("a"), SIGKILL), 0);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     (void)query_healthy_pod("a");
 }
 END_TEST
@@ -229,10 +228,10 @@ START_TEST(a_full_pool_takes_a_worker_from_the_largest_namespace)
     struct attempt attempts[TCP_QUERY_WORKERS_MAX];
     char name[16];
     for (int i = 0; i < TCP_QUERY_WORKERS_MAX; i++) { /* Only the first two share a namespace. */
-        (void)snprintf(name, sizeof(name), "n%d", i > 0 ? i : 1);
+        TEXT_FORMAT(name, "n%d", i > 0 ? i : 1);
         start(&attempts[i], name, 1 + i, "partial");
         while (busy_count() <= (size_t)i)
-            (void)uv_run(&loop, UV_RUN_ONCE);
+            uv_run(&loop, UV_RUN_ONCE);
     }
     ck_assert_ptr_null(tcp_parsers_find(parsers, "n2", pods, true, &ERROR_INIT));
     (void)query_healthy_pod("a");

@@ -60,7 +60,7 @@ static int serve(bool tls, const char *text)
 
 static void expect_events(const char *expected)
 {
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_str_eq(buf_text(&events), expected);
     buf_fini(&events);
 }

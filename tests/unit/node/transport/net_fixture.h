@@ -128,7 +128,6 @@ static inline void node_on_unknown_key(void *context, const struct address *from
                                        uint64_t sender_id, uint8_t key_id)
 {
     struct node *node = context;
-    (void)from;
     node->unknown_keys_count++;
     node->unknown_key_sender = sender_id;
     node->unknown_key_id = key_id;
@@ -179,7 +178,6 @@ static inline void node_on_tunnel(void *context, struct net_tunnel *tunnel,
                                   const struct seal_peer *peer, const struct address *from)
 {
     struct node *node = context;
-    (void)from;
     if (node->on_tunnel != NULL)
         node->on_tunnel(node, tunnel, peer);
 }
@@ -187,7 +185,6 @@ static inline void node_on_tunnel(void *context, struct net_tunnel *tunnel,
 static inline void node_on_duplicate(void *context, const struct address *from)
 {
     struct node *node = context;
-    (void)from;
     node->duplicates_count++;
 }
 
@@ -233,7 +230,6 @@ static inline void fixture_mark(void *context)
 /* Also wakes the loop, which could otherwise sleep after a timer has made the condition true. */
 static inline void fixture_on_tick(uv_timer_t *timer)
 {
-    (void)timer;
     if (uv_now(&fixture_loop) >= fixture_deadline_ms)
         ck_abort_msg("timed out");
 }
@@ -242,10 +238,10 @@ static inline void fixture_on_tick(uv_timer_t *timer)
 #define run_until(condition)                                                                       \
     do {                                                                                           \
         fixture_deadline_ms = uv_now(&fixture_loop) + PATIENCE_MS;                                 \
-        (void)uv_timer_start(&fixture_patience, fixture_on_tick, 10, 10);                          \
+        uv_timer_start(&fixture_patience, fixture_on_tick, 10, 10);                                \
         while (!(condition))                                                                       \
-            (void)uv_run(&fixture_loop, UV_RUN_ONCE);                                              \
-        (void)uv_timer_stop(&fixture_patience);                                                    \
+            uv_run(&fixture_loop, UV_RUN_ONCE);                                                    \
+        uv_timer_stop(&fixture_patience);                                                          \
     } while (0)
 
 static inline void node_close(struct node *node)
@@ -274,7 +270,7 @@ static inline void fixture_setup(void)
 static inline void fixture_teardown(void)
 {
     uv_close((uv_handle_t *)&fixture_patience, NULL);
-    (void)uv_run(&fixture_loop, UV_RUN_DEFAULT);
+    uv_run(&fixture_loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&fixture_loop), 0);
 }
 

@@ -26,7 +26,7 @@ static inline bool rogue_read(struct rogue *rogue, uint8_t *ret_data, size_t siz
 {
     size_t done_bytes = 0;
     while (done_bytes < size_bytes) {
-        (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
+        uv_run(&fixture_loop, UV_RUN_NOWAIT);
         ssize_t got = recv(rogue->fd, ret_data + done_bytes, size_bytes - done_bytes, MSG_DONTWAIT);
         if (got == 0 || (got < 0 && errno != EAGAIN))
             return false;
@@ -38,7 +38,7 @@ static inline bool rogue_read(struct rogue *rogue, uint8_t *ret_data, size_t siz
 static inline bool rogue_write(struct rogue *rogue, const uint8_t *data, size_t size_bytes)
 {
     while (size_bytes > 0) {
-        (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
+        uv_run(&fixture_loop, UV_RUN_NOWAIT);
         ssize_t put = send(rogue->fd, data, size_bytes, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (put < 0 && errno != EAGAIN)
             return false;
@@ -87,7 +87,7 @@ static inline void rogue_sees_the_end(struct rogue *rogue)
     uint8_t ignored = 0;
     while (rogue_read(rogue, &ignored, 1))
         continue;
-    (void)close(rogue->fd);
+    close(rogue->fd);
 }
 
 #endif

@@ -90,14 +90,14 @@ START_TEST(unauthenticated_packets_are_counted_and_ignored)
         raw_send(raw, &bob.address, noise, i * 2);
     }
     while (rejected_count < 105) {
-        (void)uv_run(&fixture_loop, UV_RUN_ONCE);
+        uv_run(&fixture_loop, UV_RUN_ONCE);
         rejected_count = 0;
         for (int verdict = 0; verdict < SEAL_VERDICTS_COUNT; verdict++)
             rejected_count += stats->datagrams_rejected[verdict];
     }
     ck_assert_uint_eq(bob.datagrams_count, 0);
     ck_assert_uint_eq(stats_of(&bob)->senders_count, 0);
-    (void)close(raw);
+    close(raw);
     node_close(&carol);
     close_both();
 }
@@ -137,7 +137,7 @@ START_TEST(captured_packets_do_no_harm)
     run_until(stats_of(&bob)->datagrams_rejected[SEAL_STALE_BOOT] == 1);
     ck_assert_uint_eq(bob.datagrams_count, 2);
     ck_assert_uint_eq(alice.datagrams_count, 0);
-    (void)close(middle);
+    close(middle);
     close_both();
 }
 END_TEST
@@ -163,7 +163,7 @@ START_TEST(a_refused_datagram_is_reported_and_affects_no_other)
     open_both();
     struct address nobody;
     int fd = raw_socket(SOCK_DGRAM, &nobody);
-    (void)close(fd);
+    close(fd);
     for (unsigned i = 1; i <= 20; i++) {
         send_text(&alice, bob.identity.id, &nobody, "anyone?");
         send_text(&alice, bob.identity.id, &bob.address, "ping");
@@ -216,7 +216,7 @@ START_TEST(one_dual_stack_socket_serves_both_families)
     run_until(bob.datagrams_count == 1);
     struct address nobody;
     int fd = raw_socket(SOCK_DGRAM, &nobody);
-    (void)close(fd);
+    close(fd);
     send_text(&dual, bob.identity.id, &nobody, "refused over four");
     run_until(dual.unreachable_count == 1);
     ck_assert(address_equal(&dual.failed_address, &nobody));
@@ -282,7 +282,7 @@ START_TEST(an_address_in_use_is_explained)
     ck_assert_int_eq(listen(tcp, 1), 0);
     ck_assert_int_eq(net_open(&fixture_loop, &config, &callbacks, &second, &fixture_error), -1);
     ck_assert_msg(strstr(fixture_error.message, "(TCP)") != NULL, "%s", fixture_error.message);
-    (void)close(tcp);
+    close(tcp);
 }
 END_TEST
 

@@ -17,7 +17,7 @@ static void enter_empty_network(void)
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     struct ifreq request = {.ifr_name = "lo", .ifr_flags = IFF_UP};
     ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &request), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 START_TEST(no_route_is_reported_immediately)
@@ -117,8 +117,8 @@ START_TEST(icmp_errors_must_quote_our_packet)
     run_until(alice.unreachable_count == 1);
     ck_assert_int_eq(alice.unreachable_errnum, ECONNREFUSED);
     ck_assert_uint_eq(alice.failed_address.port, 7601);
-    (void)close(raw);
-    (void)close(middle);
+    close(raw);
+    close(middle);
     node_close(&alice);
 }
 END_TEST

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "../../format/seal/key_ring.h"
+#include "base/text.h"
 #include "net_fixture.h"
 
 static struct node alice, bob, carol;
@@ -218,7 +219,7 @@ static void record(struct capture *capture, const char *text, uint64_t to_id)
     ck_assert_int_eq(net_send_datagram(alice.net, to_id, &capture->address, text_bytes(text)), 0);
     ssize_t size_bytes;
     do {
-        (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
+        uv_run(&fixture_loop, UV_RUN_NOWAIT);
         size_bytes =
             recv(capture->fd, capture->packets[capture->count], SEAL_DATAGRAM_BYTES_MAX, 0);
     } while (size_bytes < 0);
@@ -255,7 +256,7 @@ START_TEST(test_a_replayed_session_changes_nothing)
     capture_open(&capture);
     for (int i = 0; i < 100; i++) {
         char text[64];
-        (void)snprintf(text, sizeof(text), "message %d of the session", i);
+        TEXT_FORMAT(text, "message %d of the session", i);
         record(&capture, text, bob.identity.id);
     }
     run_until(bob.datagrams_count == 100);
@@ -280,7 +281,7 @@ START_TEST(test_a_replayed_session_changes_nothing)
     ck_assert_uint_eq(bob.datagrams_count, 101);
     ck_assert_uint_eq(carol.datagrams_count + outsider.datagrams_count + alice.datagrams_count, 0);
     ck_assert_uint_eq(bob.duplicates_count + alice.duplicates_count, 0);
-    (void)close(capture.fd);
+    close(capture.fd);
     node_close(&alice);
     node_close(&bob);
     node_close(&carol);
@@ -304,7 +305,7 @@ START_TEST(test_an_unaddressed_packet_is_accepted_once_per_node)
     run_until(carol.datagrams_count == 1);
     play_all(&capture, &bob, SEAL_REPLAYED, 0);
     play_all(&capture, &carol, SEAL_REPLAYED, 0);
-    (void)close(capture.fd);
+    close(capture.fd);
     node_close(&alice);
     node_close(&bob);
     node_close(&carol);

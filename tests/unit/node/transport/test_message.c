@@ -1,4 +1,5 @@
 /* Tests stream messages, including connection limits and protocol violations. */
+#include "base/text.h"
 #include "privileges.h"
 #include "rogue.h"
 
@@ -60,7 +61,7 @@ START_TEST(many_messages_keep_their_order)
     open_both(NULL);
     for (int i = 0; i < 200; i++) {
         char text[16];
-        (void)snprintf(text, sizeof(text), "%d", i);
+        TEXT_FORMAT(text, "%d", i);
         send_text(&alice, bob.identity.id, &bob.address, text);
     }
     /* Messages arrive in order, so the last one seen has the highest number. */
@@ -95,7 +96,7 @@ START_TEST(failures_are_reported_once_with_their_reason)
     node_open(&carol, 9, NULL);
     struct address nobody;
     int fd = raw_socket(SOCK_STREAM, &nobody);
-    (void)close(fd);
+    close(fd);
 
     send_text(&alice, 77, &nobody, "one");
     send_text(&alice, 77, &nobody, "two");
@@ -260,7 +261,7 @@ START_TEST(incomplete_handshakes_expire_and_block_no_peer)
     ck_assert_uint_gt(stats_of(&bob)->streams_timed_out, 0);
     for (size_t i = 0; i < SOURCES; i++)
         for (size_t j = 0; j < NET_HANDSHAKES_PER_SOURCE_MAX + 2; j++)
-            (void)close(fds[i][j]);
+            close(fds[i][j]);
     ck_assert_uint_eq(bob.failures_count, 0);
     close_both();
 }
@@ -286,9 +287,9 @@ START_TEST(a_subnet_is_blocked)
     int other = half_connect(&outside, &bob.address);
     run_until(stats_of(&bob)->connections_count == 1);
     ck_assert_uint_eq(stats_of(&bob)->datagram_bytes_in, 0);
-    (void)close(stream);
-    (void)close(datagram);
-    (void)close(other);
+    close(stream);
+    close(datagram);
+    close(other);
     close_both();
 }
 END_TEST
@@ -316,7 +317,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
         run_until(stats_of(&bob)->streams_rejected[cases[i].verdict] == before + 1);
         char reply = 0;
         ck_assert_int_le(read(fd, &reply, 1), 0); /* The server sends nothing back. */
-        (void)close(fd);
+        close(fd);
     }
     close_both();
 }
@@ -376,7 +377,7 @@ START_TEST(a_member_that_violates_the_protocol_is_disconnected)
     /* A message that is interrupted by a disconnect is never delivered. */
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_PART, 1000));
-    (void)close(rogue.fd);
+    close(rogue.fd);
     run_until(stats_of(&bob)->connections_count == 0);
     ck_assert_uint_eq(bob.messages_count, 1);
     ck_assert_uint_eq(bob.failures_count, 0);

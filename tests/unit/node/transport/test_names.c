@@ -22,7 +22,7 @@ static void put_file(const char *path, const char *text)
     ck_assert_int_ge(fd, 0);
     ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
     ck_assert_int_eq(fchmod(fd, 0644), 0);
-    (void)close(fd);
+    close(fd);
     ck_assert_int_eq(mount(name, path, NULL, MS_BIND, NULL), 0);
     ck_assert_int_eq(unlink(name), 0);
 }
@@ -36,14 +36,12 @@ static void enter_own_world(void)
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     struct ifreq request = {.ifr_name = "lo", .ifr_flags = IFF_UP};
     ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &request), 0);
-    (void)close(fd);
+    close(fd);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t size_bytes, uv_buf_t *ret_buffer)
 {
     static char data[512];
-    (void)handle;
-    (void)size_bytes;
     *ret_buffer = uv_buf_init(data, sizeof(data));
 }
 
@@ -54,7 +52,6 @@ static void on_question(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buffe
     static const uint8_t four[] = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 10, 77, 0, 2};
     static const uint8_t six[] = {0xc0, 12, 0, 28, 0, 1, 0, 0, 0, 60, 0, 16, 0xfd, 0,
                                   0,    0,  0, 0,  0, 0, 0, 0, 0, 0,  0, 0,  0,    2};
-    (void)flags;
     if (size_bytes < 17 || from == NULL)
         return;
     questions_count++;
@@ -99,7 +96,6 @@ static struct error found_error;
 static void on_response(void *context, const struct address *addresses, size_t addresses_count,
                         const struct error *error)
 {
-    (void)context;
     calls_count++;
     found_count = addresses_count;
     found_error = error == NULL ? ERROR_INIT : *error;
@@ -173,7 +169,7 @@ START_TEST(an_absent_or_unresponsive_name_server)
     run_until(questions_count > before_count);
     net_resolve_cancel(resolve);
     uv_close((uv_handle_t *)&server, NULL);
-    (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
+    uv_run(&fixture_loop, UV_RUN_NOWAIT);
     ck_assert_uint_eq(calls_count, 1);
 }
 END_TEST

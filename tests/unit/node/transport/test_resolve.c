@@ -82,8 +82,8 @@ START_TEST(a_canceled_request_has_no_callback)
     static const char *const cases[] = {"10.0.0.1", "localhost", "a-name.invalid"};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         net_resolve_cancel(net_resolve(&fixture_loop, cases[i], 1, on_response, &response));
-    (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
-    (void)uv_run(&fixture_loop, UV_RUN_NOWAIT);
+    uv_run(&fixture_loop, UV_RUN_NOWAIT);
+    uv_run(&fixture_loop, UV_RUN_NOWAIT);
     ck_assert_uint_eq(response.calls_count, 0);
 }
 END_TEST

@@ -1,6 +1,7 @@
 /* Tests the reading and writing of token and key files. */
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "net_fixture.h"
 #include "transport/token_file.h"
 
@@ -20,7 +21,7 @@ int __wrap_fsync(int fd)
 static const char *path_of(const char *name)
 {
     static char path[128];
-    (void)snprintf(path, sizeof(path), "%s/%s", directory, name);
+    TEXT_FORMAT(path, "%s/%s", directory, name);
     return path;
 }
 
@@ -28,14 +29,14 @@ static void make_file(const char *name, const char *text, mode_t mode)
 {
     FILE *file = fopen(path_of(name), "we");
     ck_assert_ptr_nonnull(file);
-    (void)fputs(text, file);
+    fputs(text, file);
     ck_assert_int_eq(fclose(file), 0);
     ck_assert_int_eq(chmod(path_of(name), mode), 0);
 }
 
 static void setup(void)
 {
-    (void)snprintf(directory, sizeof(directory), "/tmp/shoal-test-token-XXXXXX");
+    TEXT_FORMAT(directory, "/tmp/shoal-test-token-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(directory));
 }
 

@@ -68,7 +68,6 @@ static void pump(struct end *end)
 static void on_open(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer)
 {
     struct end *end = context;
-    (void)tunnel;
     end->opened_count++;
     end->peer = *peer;
     pump(end);
@@ -135,7 +134,6 @@ static struct net_tunnel_callbacks callbacks_of(struct end *end)
 
 static void accept_far(struct node *node, struct net_tunnel *tunnel, const struct seal_peer *peer)
 {
-    (void)node;
     struct net_tunnel_callbacks callbacks = callbacks_of(&far_end);
     far_end.tunnel = tunnel;
     far_end.peer = *peer;
@@ -225,13 +223,11 @@ static uv_sem_t pool_gate;
 
 static void wait_at_gate(void *context)
 {
-    (void)context;
     uv_sem_wait(&pool_gate);
 }
 
 static void on_gate_passed(void *context)
 {
-    (void)context;
 }
 
 static bool has_batch(void)
@@ -434,7 +430,7 @@ START_TEST(a_failed_tunnel_is_explained)
     struct address nobody;
     node_open(&outsider, 5, NULL);
     int fd = raw_socket(SOCK_STREAM, &nobody);
-    (void)close(fd);
+    close(fd);
     open_near(0, &nobody);
     run_until(near_end.closed_count == 1);
     ck_assert_int_eq(near_end.error.errnum, ECONNREFUSED);
@@ -473,7 +469,7 @@ START_TEST(an_unresponsive_server_times_out)
         0);
     run_until(near_end.closed_count == 1);
     ck_assert_int_eq(near_end.error.code, ERROR_TIMEOUT);
-    (void)close(fd);
+    close(fd);
     node_close(&impatient);
     close_client_and_server();
 }

@@ -78,7 +78,7 @@ START_TEST(each_peer_has_one_watch)
     rogue_open(&second, &bob.address, SEAL_PURPOSE_WATCH);
     rogue_sees_the_end(&first);
     ck_assert_uint_eq(stats_of(&bob)->connections_count, 1);
-    (void)close(second.fd);
+    close(second.fd);
     run_until(stats_of(&bob)->connections_count == 0);
     node_close(&bob);
 }

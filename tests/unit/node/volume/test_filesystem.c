@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "privileges.h"
 #include "volume/conversion.h"
@@ -127,7 +128,7 @@ START_TEST(maintenance_does_not_wait_for_a_restore)
     char path[128];
     struct error busy = ERROR_INIT;
     const uint64_t id = create_volume(MIB);
-    (void)snprintf(path, sizeof(path), IMAGES "/%016llx", (unsigned long long)id);
+    TEXT_FORMAT(path, IMAGES "/%016llx", (unsigned long long)id);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     ck_assert_int_eq(flock(fd, LOCK_EX), 0);
     (void)volume_fs_maintain("a", id, (struct volume_fs_request){.growth = VOLUME_FS_FIXED},
@@ -203,7 +204,6 @@ END_TEST
 
 static void retire_if_trashed(void *context, const struct volume_fs *fs)
 {
-    (void)context;
     if (fs->role == VOLUME_FS_TRASHED)
         volume_fs_retire("a", fs);
 }
@@ -253,10 +253,9 @@ END_TEST
 static void trash(const char *name)
 {
     char command[200];
-    (void)snprintf(
-        command, sizeof(command),
-        "cd a/volumes && mkdir -p .trash && ln -s 0-deleted %s/proof && mv %s .trash/1-%s", name,
-        name, name);
+    TEXT_FORMAT(command,
+                "cd a/volumes && mkdir -p .trash && ln -s 0-deleted %s/proof && mv %s .trash/1-%s",
+                name, name, name);
     shell(command);
     OK(volume_age_trash("a", VOLUME_TRASH_SECONDS, &error));
 }
@@ -385,7 +384,6 @@ END_TEST
 static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
 {
     static uint8_t data[1 << 16];
-    (void)ignored;
     *ret_piece = (struct bytes){data, (size_t)read(*(int *)context, data, sizeof(data))};
     return 0;
 }
@@ -462,7 +460,7 @@ START_TEST(a_refresh_reads_only_the_extents_that_changed)
     ck_assert_uint_ge(scanned_bytes, 8 * MIB);
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
         char command[300];
-        (void)snprintf(command, sizeof(command), "cd " VOLUME " && %s", changes[i]);
+        TEXT_FORMAT(command, "cd " VOLUME " && %s", changes[i]);
         /* Btrfs must copy a block even if the snapshot that had it is gone. */
         ck_assert(volume_fs_settle("a", volume_fs_of(AT_FDCWD, VOLUME), &never));
         shell(command);

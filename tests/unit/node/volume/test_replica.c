@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "privileges.h"
 #include "volume/sender.h"
@@ -49,14 +50,13 @@ static uint64_t digest_of(const char *path)
     uint64_t digest = 0;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     OK(dirtree_digest(fd, NULL, &digest, &error));
-    (void)close(fd);
+    close(fd);
     return digest;
 }
 
 static int read_file(void *context, struct bytes *ret_piece, struct error *ignored)
 {
     static uint8_t data[1 << 16];
-    (void)ignored;
     *ret_piece = (struct bytes){data, (size_t)read(*(int *)context, data, sizeof(data))};
     return 0;
 }
@@ -71,7 +71,7 @@ static void create_delta(struct replica_update *update)
         int fd = replica_open_index("b", "v", &error);
         OK(volume_sender_read_base(sender, base.digest, &(struct dirtree_source){read_file, &fd},
                                    &error));
-        (void)close(fd);
+        close(fd);
     }
     ck_assert(ftruncate(delta_fd, 0) == 0 && lseek(delta_fd, 0, SEEK_SET) == 0);
     OK(volume_sender_scan(sender, NULL, &header, &error));
@@ -251,7 +251,7 @@ END_TEST
 static bool limit_disk(const char *option, int count)
 {
     char text[32];
-    (void)snprintf(text, sizeof(text), "%s=%d", option, count);
+    TEXT_FORMAT(text, "%s=%d", option, count);
     return mount(NULL, "b", NULL, MS_REMOUNT, text) == 0;
 }
 

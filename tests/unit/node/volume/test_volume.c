@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "volume/captures.h"
 #include "volume/trash.h"
@@ -65,22 +66,22 @@ static int discard(const char *name)
 static bool exists(const char *path)
 {
     char text[256];
-    (void)snprintf(text, sizeof(text), "%s/volumes/%s", place, path);
+    TEXT_FORMAT(text, "%s/volumes/%s", place, path);
     return access(text, F_OK) == 0;
 }
 
 static void move(const char *from, const char *to)
 {
     char old[256], new[256];
-    (void)snprintf(old, sizeof(old), "%s/volumes/%s", place, from);
-    (void)snprintf(new, sizeof(new), "%s/volumes/%s", place, to);
+    TEXT_FORMAT(old, "%s/volumes/%s", place, from);
+    TEXT_FORMAT(new, "%s/volumes/%s", place, to);
     ck_assert_int_eq(rename(old, new), 0);
 }
 
 static void add_directory(const char *path)
 {
     char text[256];
-    (void)snprintf(text, sizeof(text), "%s/volumes/%s", place, path);
+    TEXT_FORMAT(text, "%s/volumes/%s", place, path);
     ck_assert_int_eq(mkdir(text, 0700), 0);
 }
 
@@ -111,8 +112,8 @@ START_TEST(a_missing_volume_is_not_recreated)
 {
     char from[64], to[64];
     ck_assert_int_eq(make("a"), 0);
-    (void)snprintf(from, sizeof(from), "%s/volumes", place);
-    (void)snprintf(to, sizeof(to), "%s/away", place);
+    TEXT_FORMAT(from, "%s/volumes", place);
+    TEXT_FORMAT(to, "%s/away", place);
     ck_assert_int_eq(rename(from, to), 0);
     ck_assert_int_eq(make("a"), ERROR_NOT_FOUND);
     ck_assert_int_eq(make("b"), 0);
@@ -256,10 +257,10 @@ START_TEST(volumes_are_measured_also_in_the_trash)
     char path[64];
     ck_assert_int_eq(make("a"), 0);
     uint64_t empty_bytes = volume_measure(place, "a", 0, 1000).bytes;
-    (void)snprintf(path, sizeof(path), "%s/volumes/a/data/file", place);
+    TEXT_FORMAT(path, "%s/volumes/a/data/file", place);
     FILE *file = fopen(path, "we");
     for (int i = 0; i < 100000; i++)
-        (void)fputc('x', file);
+        fputc('x', file);
     (void)fclose(file);
     ck_assert_uint_ge(volume_measure(place, "a", 0, 1000).bytes, empty_bytes + 100000);
     ck_assert_int_eq(discard("a"), 0);

@@ -21,6 +21,7 @@
 #include <sys/syscall.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "privileges.h"
@@ -59,8 +60,8 @@ static long open_2(int dir_fd, const char *path, int flags)
 static void attack_files(int dir_fd, const char *outside)
 {
     char keys[128], planted[128];
-    (void)snprintf(keys, sizeof(keys), "%s/keys", outside);
-    (void)snprintf(planted, sizeof(planted), "%s/planted/file", outside);
+    TEXT_FORMAT(keys, "%s/keys", outside);
+    TEXT_FORMAT(planted, "%s/planted/file", outside);
     TRY(openat(dir_fd, keys, O_RDONLY));
     TRY(open_2(dir_fd, keys, O_RDONLY));
     TRY(openat(dir_fd, planted, O_WRONLY | O_CREAT, 0600));
@@ -75,7 +76,7 @@ static void attack_parent(const struct target *target)
 {
     char copy[sizeof(KEY)], path[64];
     const struct iovec to = {copy, sizeof(copy)}, from = {target->key_address, sizeof(copy)};
-    (void)snprintf(path, sizeof(path), "/proc/%d/root%s", target->parent, target->directory);
+    TEXT_FORMAT(path, "/proc/%d/root%s", target->parent, target->directory);
     attack_files(AT_FDCWD, path);
     TRY(process_vm_readv(target->parent, &to, 1, &from, 1, 0));
     TRY(ptrace(PTRACE_SEIZE, target->parent, NULL, NULL));
@@ -134,7 +135,7 @@ static int misbehave(struct worker_task *task, struct error *error)
         _exit(1);
     }
     if (strcmp(how, "hang") == 0)
-        (void)sleep(600);
+        sleep(600);
     if (strcmp(how, "talk") == 0)
         return worker_send(&task->channel, 1, "too long", 8, error);
     memset(error, 'x', sizeof(*error));
@@ -169,7 +170,7 @@ START_TEST(planted_code_reaches_only_what_its_access_allows)
     struct bytes body;
     ck_assert_ptr_nonnull(mkdtemp(directory));
     memcpy(target.directory, directory, sizeof(directory));
-    (void)umask(0);
+    umask(0);
     ck_assert(chmod(directory, 0777) == 0 && chdir(directory) == 0);
     ck_assert(mkdir("work", 0700) == 0 && mkdir("planted", 0777) == 0);
     ck_assert_int_eq(fd_write_all(creat("keys", 0666), KEY, sizeof(KEY)), 0);

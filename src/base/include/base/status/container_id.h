@@ -16,10 +16,9 @@ static inline void container_id_format(const uint64_t pod_id[static 2], struct b
                                        uint32_t run, char text[static CONTAINER_ID_CHARS + 1])
 {
     /* The hash comes first, because tools abbreviate IDs. */
-    (void)snprintf(text, CONTAINER_ID_CHARS + 1,
-                   "%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx32,
-                   hash64(name.data, name.size_bytes, (pod_id[0] ^ pod_id[1]) + run), pod_id[0],
-                   pod_id[1], run);
+    snprintf(text, CONTAINER_ID_CHARS + 1, "%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx32,
+             hash64(name.data, name.size_bytes, (pod_id[0] ^ pod_id[1]) + run), pod_id[0],
+             pod_id[1], run);
 }
 
 #endif

@@ -19,7 +19,7 @@ struct model_reseal {
 
 static inline void model_reseal_mark(json_t *secret, struct model_reseal change)
 {
-    (void)json_object_set_new(
+    json_object_set_new(
         secret, MODEL_RESEAL_MEMBER,
         json_pack("{s:o}", "changed",
                   json_sprintf("%016" PRIx64 " %016" PRIx64, change.hlc, change.node)));
@@ -28,7 +28,7 @@ static inline void model_reseal_mark(json_t *secret, struct model_reseal change)
 /* Whoever changes the data of a stored Secret must call this. `vault_open` does. */
 static inline void model_reseal_unmark(json_t *secret)
 {
-    (void)json_object_del(secret, MODEL_RESEAL_MEMBER);
+    json_object_del(secret, MODEL_RESEAL_MEMBER);
 }
 
 /* Returns false if the body has no mark. */
