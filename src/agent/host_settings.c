@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -42,7 +43,7 @@ void host_reset_process(void)
     signal(SIGCHLD, SIG_DFL); /* If it is ignored, the kernel discards exit codes. */
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    for (size_t i = 0; i < sizeof(unlimited) / sizeof(unlimited[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(unlimited); i++)
         raise_rlimit(unlimited[i], RLIM_INFINITY, RLIM_INFINITY);
     raise_rlimit(RLIMIT_NOFILE, FILES_SOFT, FILES_HARD);
     raise_rlimit(RLIMIT_STACK, STACK_SOFT_BYTES, RLIM_INFINITY);

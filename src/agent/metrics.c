@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "health.h"
 #include "host_info.h"
 #include "transport/net.h"
@@ -28,7 +29,7 @@ static void each_datagram(const struct net_stats *stats, counter_each each, void
          stats->unreachable_unverified, false},
         {"replay_windows", "Senders tracked for replay protection.", stats->senders_count, true},
     };
-    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(counters); i++)
         each(user, &counters[i]);
 }
 
@@ -49,7 +50,7 @@ static void each_stream(const struct net_stats *stats, counter_each each, void *
         {"connections", "Open TCP connections.", stats->connections_count, true},
         {"tunnels", "Open streams that carry API requests.", stats->tunnels_count, true},
     };
-    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(counters); i++)
         each(user, &counters[i]);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 
 struct network {
@@ -38,7 +39,7 @@ static bool is_inside(const struct network *network, const uint8_t ip[static 16]
 
 enum address_scope address_scope_of(const struct address *address)
 {
-    for (size_t i = 0; i < sizeof(networks) / sizeof(networks[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(networks); i++)
         if (is_inside(&networks[i], address->ip))
             return networks[i].scope;
     return ADDRESS_SCOPE_GLOBAL;
@@ -53,7 +54,7 @@ bool address_scope_ipv4_network(enum address_scope scope, size_t index, uint32_t
                                 uint8_t *ret_prefix_bits)
 {
     static const struct network ipv4 = {IPV4(0, 0, 0, 0), 96, ADDRESS_SCOPE_GLOBAL};
-    for (size_t i = 0; i < sizeof(networks) / sizeof(networks[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(networks); i++) {
         if (networks[i].scope != scope || !is_inside(&ipv4, networks[i].ip) || index-- > 0)
             continue;
         *ret_network = (uint32_t)load_be(networks[i].ip + 12, 4);

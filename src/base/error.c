@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 
 int error_set(struct error *error, enum error_code code, const char *format, ...)
@@ -83,7 +84,7 @@ const char *error_code_name(enum error_code code)
         [ERROR_UNSUPPORTED] = "unsupported",
         [ERROR_INTERNAL] = "internal error",
     };
-    if ((size_t)code >= sizeof(names) / sizeof(names[0]))
+    if ((size_t)code >= ARRAY_LENGTH(names))
         return "unknown";
     return names[code];
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "arguments.h"
+#include "base/array.h"
 #include "base/buf.h"
 #include "model/validation/suggest.h"
 #include "os/clock.h"
@@ -46,7 +47,7 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
         if (!visit(context, "Local node", *command))
             return;
     const char *heading = NULL;
-    for (size_t i = 0; i < sizeof(command_rows) / sizeof(command_rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(command_rows); i++) {
         if (command_rows[i].heading != NULL)
             heading = command_rows[i].heading;
         else if (!visit(context, heading, command_rows[i].command))

@@ -1,6 +1,7 @@
 /* Hints that map the commands of kubectl, docker and earlier releases to their equivalents. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "cli_internal.h"
 
@@ -55,7 +56,7 @@ static const char *const node_commands[] = {"agent", "doctor",    "install", "sh
 
 const char *cli_command_hint(const char *word)
 {
-    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(hints); i++)
         if (strcmp(hints[i].word, word) == 0)
             return hints[i].hint;
     if (string_in_list(word, node_commands))

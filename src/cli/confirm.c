@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "arguments.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "client/client.h"
 #include "model/object/harm.h"
@@ -35,7 +36,7 @@ int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct e
 static bool is_harm(const char *warning)
 {
     static const char *const codes[] = {MODEL_HARMS};
-    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(codes); i++)
         if (string_has_prefix(warning, codes[i]))
             return true;
     return false;

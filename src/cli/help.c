@@ -1,6 +1,7 @@
 /* shoal help: generates help text from the command tables. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "output/output.h"
 
@@ -50,7 +51,7 @@ void help_overview(const struct cli *cli, FILE *out)
     static const struct cli_command *const first[] = {CLI_FIRST_COMMANDS(COMMAND_POINTER)};
     fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
     heading(cli, out, "Usage: shoal COMMAND [OPTIONS]");
-    for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(first); i++)
         summarize(cli, out, FIRST_COLUMN, first[i]);
     heading(cli, out, "More help");
     fputs("  shoal help COMMAND  Options and examples\n"

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
 #include "model/units/quantity.h"
@@ -258,7 +259,7 @@ static enum core_profile profile_of(const char *name)
         {"local", CORE_PROFILE_LOCAL},
         {"fast", CORE_PROFILE_FAST},
     };
-    for (size_t i = 0; name != NULL && i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; name != NULL && i < ARRAY_LENGTH(table); i++)
         if (strcmp(table[i].name, name) == 0)
             return table[i].profile;
     return CORE_PROFILE_LAN;

@@ -17,6 +17,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/array.h"
 #include "cmd_internal.h"
 #ifdef SHOAL_STATIC
 #include "linked_packages.h"
@@ -56,7 +57,7 @@ void build_info_print(FILE *out)
         {"zstd", ZSTD_versionString()},
     };
     fprintf(out, "commit: %s\nlibraries:\n", build_commit);
-    for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(libraries); i++)
         fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
 #ifdef SHOAL_STATIC
     /* A distribution's security fixes often change only the version of its package. */

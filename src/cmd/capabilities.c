@@ -4,6 +4,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
 
@@ -23,7 +24,7 @@ int capabilities_check(struct error *error)
     buf_auto_t missing = BUF_INIT;
     if (syscall(SYS_capget, &header, sets) < 0)
         return 0;
-    for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(needed); i++)
         if ((sets[needed[i].number / 32].effective >> needed[i].number % 32 & 1) == 0)
             buf_printf(&missing, "%s%s", missing.size_bytes > 0 ? ", " : "", needed[i].name);
     if (missing.size_bytes == 0)

@@ -5,6 +5,7 @@
 #include <yaml.h>
 #include <zlib.h>
 
+#include "base/array.h"
 #include "cmd_internal.h"
 
 #ifdef __APPLE__
@@ -27,7 +28,7 @@ static void print_build(FILE *out)
         {"zlib", zlibVersion()},
     };
     fprintf(out, "build: " CLIENT_BUILD "\ncommit: %s\nlibraries:\n", build_commit);
-    for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(libraries); i++)
         fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
 }
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
 #include "cmd_internal.h"
@@ -102,7 +103,7 @@ static enum finding check_cgroups(struct report *report)
         buf_append_text(&report->advice, PRIVILEGED_ADVICE);
         return FINDING_FAILURE;
     }
-    for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(needed); i++)
         if (!has_controller(v2 ? "/sys/fs/cgroup/cgroup.controllers" : "/proc/cgroups", needed[i],
                             !v2))
             buf_printf(&missing, " %s", needed[i]);
@@ -232,7 +233,7 @@ static enum finding check_ports(struct report *report)
         buf_append_text(&report->text, "in use by the agent; `shoal net check` tests connectivity");
         return FINDING_OK;
     }
-    for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(ports); i++) {
         if (!is_port_in_use(ports[i].type, ports[i].port))
             continue;
         buf_printf(&report->text, "%s%s %u is in use", report->text.size_bytes > 0 ? ", " : "",
@@ -319,7 +320,7 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
         return doctor_check_gpu(cli, arguments);
     if (capabilities_check(&error) < 0)
         return cli_fail(cli, &error);
-    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(checks); i++) {
         struct report report = {.text = BUF_INIT, .advice = BUF_INIT};
         buf_auto_t line = BUF_INIT;
         enum finding finding = checks[i].run(&report);

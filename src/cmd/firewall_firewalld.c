@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "firewalls.h"
 #include "network/podnet.h"
@@ -32,7 +33,7 @@ static const struct {
     {POLICIES_DIR "/shoal-to-pods.xml", POLICY("ACCEPT", "ANY", "shoal") "</policy>\n"},
     {POLICIES_DIR "/shoal-to-host.xml", NULL},
 };
-#define FIREWALLD_FILES_COUNT (sizeof(firewalld_files) / sizeof(firewalld_files[0]))
+#define FIREWALLD_FILES_COUNT ARRAY_LENGTH(firewalld_files)
 
 static bool firewalld_is_active(void)
 {

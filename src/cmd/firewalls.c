@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "cmd_internal.h"
 #include "network/podnet.h"
@@ -16,7 +17,7 @@
 #define NETWORK_MANAGER_FILE NETWORK_MANAGER_DIR "/90-shoal.conf"
 
 static const struct firewall *const firewalls[] = {&firewall_ufw, &firewall_firewalld};
-#define FIREWALLS_COUNT (sizeof(firewalls) / sizeof(firewalls[0]))
+#define FIREWALLS_COUNT ARRAY_LENGTH(firewalls)
 
 int firewall_run(const char *command, struct error *error)
 {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
 #include "firewalls.h"
@@ -129,7 +130,7 @@ static int write_agent_unit(const struct installation *installation, struct erro
     const char *const directories[] = {installation->data_dir, installation->log_dir};
     buf_auto_t unit = BUF_INIT;
     buf_append(&unit, shoal_service, sizeof(shoal_service));
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(directories); i++)
         if (directories[i] != NULL && strcmp(directories[i], AGENT_DATA_DIR_DEFAULT) != 0)
             buf_printf(&unit, "\n[Unit]\nRequiresMountsFor=%s%s\n",
                        directories[i][0] == '/' ? "" : "/", directories[i]);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "os/program.h"
 
@@ -97,7 +98,7 @@ static const char **find_setting(struct installation *installation, const char *
         {"--http-port", &installation->http_port},
         {"--https-port", &installation->https_port},
     };
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(settings); i++)
         if (strcmp(option, settings[i].option) == 0)
             return settings[i].setting;
     return NULL;

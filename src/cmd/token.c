@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
 #include "seal/random.h"
@@ -32,7 +33,7 @@ static int parse_ttl(const char *text, uint64_t *ret_ttl_s, struct error *error)
     char *close_stream = NULL;
     unsigned long long count =
         text[0] >= '0' && text[0] <= '9' ? strtoull(text, &close_stream, 10) : 0;
-    for (size_t i = 0; close_stream != NULL && i < sizeof(units) / sizeof(units[0]); i++)
+    for (size_t i = 0; close_stream != NULL && i < ARRAY_LENGTH(units); i++)
         if (close_stream[0] == units[i].unit && close_stream[1] == '\0' && count >= 1 &&
             count <= TTL_MAX_S / units[i].seconds) {
             *ret_ttl_s = count * units[i].seconds;

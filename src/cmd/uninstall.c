@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
 #include "firewalls.h"
@@ -35,7 +36,7 @@ static int stop_agent(const char *run_dir, struct error *error)
 static int remove_files(struct error *error)
 {
     static const char *const paths[] = {UNIT, PODS_UNIT, TOKEN, FLAGS, BINARY ".previous", BINARY};
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         if (access(paths[i], F_OK) == 0 && unlink(paths[i]) < 0)
             return error_set_errno(error, errno, "cannot remove %s", paths[i]);
     /* The directory stays if it holds other files, such as registries.yaml. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "queue/queue.h"
 #include "registers/trial.h"
@@ -252,7 +253,7 @@ static bool *flag_of(struct command *command, int id)
         [TRACE] = &command->options.trace,
         [QUIET] = &command->quiet,
     };
-    return (size_t)id < sizeof(flags) / sizeof(flags[0]) ? flags[id] : NULL;
+    return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
 
 /* Applies one option. Returns -1 to continue, otherwise the exit status. */

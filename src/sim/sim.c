@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -128,7 +129,7 @@ static void settle(struct sim *sim)
     }
     (void)sim_await_quiet(sim, "after the last fault");
     sim->result->settled_ms = sim->now_ms - begin_ms;
-    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !sim->result->broken; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(checks) && !sim->result->broken; i++)
         checks[i](sim);
 }
 

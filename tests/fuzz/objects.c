@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -237,7 +238,7 @@ static const struct {
 
 static void run_step(json_t *step)
 {
-    size_t index = LENGTH(actions) - 1;
+    size_t index = ARRAY_LENGTH(actions) - 1;
     while (index > 0 && strcmp(actions[index].name, field_text(step, "fuzz")) != 0)
         index--;
     json_object_del(step, "fuzz");
@@ -256,7 +257,7 @@ static void read_back(const json_t *steps)
         if (target_of(json_array_get(steps, i), &target))
             (void)request("GET", target.object, AS_TABLE, NULL);
     }
-    for (size_t i = 0; i < LENGTH(urls); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(urls); i++)
         ASSERT(request("GET", urls[i], "", NULL) == 200);
 }
 

@@ -4,12 +4,12 @@
 
 #include <jansson.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "model/schema/schema.h"
 #include "rig.h"
 
-#define LENGTH(array) (sizeof(array) / sizeof((array)[0]))
-#define STEPS_MAX     16 /* Per input; longer scenarios are slow and rarely reach more code. */
+#define STEPS_MAX 16 /* Per input; longer scenarios are slow and rarely reach more code. */
 
 /* ---- objects.c */
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
 #include "objects.h"
@@ -161,7 +162,7 @@ static size_t long_count(struct mutation *mutation, const struct model_schema_fi
     static const size_t counts[] = {2, 5, 9, 17, 33, 33, 65, 129, 250, 1025};
     size_t count = field != NULL && field->items_max > 0 && chance(mutation, 40)
                        ? field->items_max + chance(mutation, 10)
-                       : counts[below(mutation, LENGTH(counts))];
+                       : counts[below(mutation, ARRAY_LENGTH(counts))];
     size_t fitting = LIST_BYTES_MAX / (json_dumpb(item, NULL, 0, JSON_ENCODE_ANY) + 4);
     return count < fitting ? count : fitting;
 }
@@ -280,8 +281,8 @@ static void annotate(struct mutation *mutation, const struct model_kind_info *ki
 {
     const struct annotation *annotation =
         kind == &model_kind_ingress
-            ? &ingress_annotations[below(mutation, LENGTH(ingress_annotations))]
-            : &other_annotations[below(mutation, LENGTH(other_annotations))];
+            ? &ingress_annotations[below(mutation, ARRAY_LENGTH(ingress_annotations))]
+            : &other_annotations[below(mutation, ARRAY_LENGTH(other_annotations))];
     if (kind->pod_keys != NULL && chance(mutation, 60))
         for (const char *const *key = kind->pod_keys; *key != NULL; key++)
             object = child(object, *key);
@@ -342,8 +343,9 @@ static json_t *generate_step(struct mutation *mutation)
     const struct model_kind_info *kind =
         model_kind_info((enum model_kind)below(mutation, MODEL_NAMED_KINDS_COUNT));
     if (kind->schema == NULL || chance(mutation, 50))
-        return json_pack("{s:s, s:i, s:s}", "fuzz", events[below(mutation, LENGTH(events))],
-                         "seconds", seconds[below(mutation, LENGTH(seconds))], "message", "a=1");
+        return json_pack("{s:s, s:i, s:s}", "fuzz", events[below(mutation, ARRAY_LENGTH(events))],
+                         "seconds", seconds[below(mutation, ARRAY_LENGTH(seconds))], "message",
+                         "a=1");
     json_t *step = NULL;
     for (int tries = 0; tries < TRIES_MAX && (step == NULL || !is_accepted(step)); tries++) {
         json_decref(step);
@@ -368,7 +370,8 @@ static void mutate_steps(struct mutation *mutation, json_t *steps)
         json_array_insert_new(steps, below(mutation, count + 1), generate_step(mutation));
     } else if (step_kind(step) != NULL && chance(mutation, 12)) { /* Update the same object. */
         json_t *update = mutated_step(mutation, step);
-        json_object_set_new(update, "fuzz", json_string(verbs[below(mutation, LENGTH(verbs))]));
+        json_object_set_new(update, "fuzz",
+                            json_string(verbs[below(mutation, ARRAY_LENGTH(verbs))]));
         json_array_insert_new(steps, later, update);
     } else {
         json_array_set_new(steps, index, mutated_step(mutation, step));

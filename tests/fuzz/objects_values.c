@@ -3,13 +3,14 @@
 #include <string.h>
 
 #include "../../src/model/validation/formats.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "objects.h"
 
 /* Absent when the corpus is replayed without libFuzzer. */
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max) __attribute__((weak));
 
-#define PICK(mutation, array) ((array)[below((mutation), LENGTH(array))])
+#define PICK(mutation, array) ((array)[below((mutation), ARRAY_LENGTH(array))])
 #define DIGITS                "0123456789"
 #define DIGEST                "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -83,7 +84,7 @@ static void add_route(const struct fuzzed_route *route)
     ingress_put_u8(&value, route->needs_password);
     ingress_put_bytes(&value, bytes_of_string(route->needs_password ? "ann:{PLAIN}secret\n" : ""));
     ingress_put_string(&value, "realm");
-    for (size_t i = 0; i < sizeof(subrequest) / sizeof(subrequest[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(subrequest); i++)
         ingress_put_string(&value, route->needs_subrequest ? subrequest[i] : "");
     put_zeros(&value, 21); /* No rate limits. */
     ingress_put_string(&value, "");
@@ -140,7 +141,7 @@ static void start_proxy(void)
     ASSERT(uv_loop_init(&loop) == 0);
     http = http_new(&loop, servers[PROXY].fd, -1, 1024, 1);
     http_enable_passwords(http, password_worker_new(&ERROR_INIT), 1);
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(routes); i++)
         add_route(&routes[i]);
     http_start(http);
 }

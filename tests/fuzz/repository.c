@@ -1,5 +1,6 @@
 /* Fuzzes the parsers of backup repositories. The first byte selects one. Input that is encrypted in
  * a repository is encrypted here first, so that it gets past the authentication. */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "format/json_scan.h"
 #include "format/key_file.h"
@@ -102,8 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (codec.compressor == NULL)
         codec_init(&codec);
     if (size > 0)
-        targets[data[0] % (sizeof(targets) / sizeof(targets[0]))](
-            (struct bytes){data + 1, size - 1}, &scratch);
+        targets[data[0] % ARRAY_LENGTH(targets)]((struct bytes){data + 1, size - 1}, &scratch);
     buf_fini(&scratch);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 
 #define NEVER LINEAR_NO_RESPONSE
@@ -241,8 +242,7 @@ int main(void)
 {
     Suite *suite = suite_create("sim/linearizability");
     TCase *tcase = tcase_create("linearizability");
-    tcase_add_loop_test(tcase, classifies_example_histories, 0,
-                        (int)(sizeof(cases) / sizeof(cases[0])));
+    tcase_add_loop_test(tcase, classifies_example_histories, 0, (int)ARRAY_LENGTH(cases));
     tcase_add_loop_test(tcase, accepts_real_histories_and_rejects_stale_reads, 1, 201);
     tcase_add_test(tcase, agrees_with_brute_force);
     tcase_add_test(tcase, scales_with_many_lost_responses);

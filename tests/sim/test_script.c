@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "scenario/script.h"
 
 static char path[] = "/tmp/shoal-scenario-XXXXXX";
@@ -118,8 +119,7 @@ int main(void)
     TCase *tcase = tcase_create("script");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, every_statement_parses);
-    tcase_add_loop_test(tcase, invalid_statements_are_rejected, 0,
-                        (int)(sizeof(wrong) / sizeof(wrong[0])));
+    tcase_add_loop_test(tcase, invalid_statements_are_rejected, 0, (int)ARRAY_LENGTH(wrong));
     tcase_add_test(tcase, a_missing_file_is_an_error);
     tcase_add_test(tcase, a_median_above_its_limit_is_reported);
     suite_add_tcase(suite, tcase);

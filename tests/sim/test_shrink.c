@@ -1,6 +1,7 @@
 /* Tests which violations the shrinker treats as the same failure. */
 #include <check.h>
 
+#include "base/array.h"
 #include "sim/sim.h"
 
 static const struct {
@@ -27,7 +28,7 @@ int main(void)
     Suite *suite = suite_create("shrink");
     TCase *tcase = tcase_create("shrink");
     tcase_add_loop_test(tcase, test_violations_are_compared_by_invariant, 0,
-                        (int)(sizeof(pairs) / sizeof(pairs[0])));
+                        (int)ARRAY_LENGTH(pairs));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

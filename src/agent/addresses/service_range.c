@@ -2,6 +2,7 @@
 
 #include "addresses/subnet.h"
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "network/podnet.h"
 
@@ -20,7 +21,7 @@ static int parse_service_cidr(const struct agent *agent, struct number_range *re
 static struct number_range find_unused_range(void)
 {
     static const char *const candidates[] = {"10.96.0.0/12", "10.112.0.0/12", "172.30.0.0/16"};
-    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(candidates); i++) {
         struct number_range range;
         ASSERT(model_service_range_parse(candidates[i], &range, &ERROR_INIT) == 0);
         const struct subnet subnet = subnet_of_range(range);

@@ -8,6 +8,7 @@
 
 #include "addresses/subnet.h"
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -90,7 +91,7 @@ static bool is_subnet_free(const struct agent *agent, const struct subnet *subne
 
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
 {
-    for (size_t i = 0; i < ATTEMPTS_MAX * sizeof(pod_ranges) / sizeof(pod_ranges[0]); i++) {
+    for (size_t i = 0; i < ATTEMPTS_MAX * ARRAY_LENGTH(pod_ranges); i++) {
         const size_t range = i / ATTEMPTS_MAX;
         const uint32_t number =
             (uint32_t)(hash64_pair(agent->identity.id, i) % pod_ranges[range].subnets_count);

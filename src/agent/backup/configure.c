@@ -1,6 +1,7 @@
 /* Changes the settings, after testing the storage and the password. */
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "model/encoding/json_slice.h"
 #include "operations.h"
@@ -22,7 +23,7 @@ static int prepare(struct operation *operation, struct error *error)
         settings = json_pack("{s:s, s:i}", "schedule", MODEL_BACKUP_SCHEDULE_DEFAULT, "keep",
                              MODEL_BACKUP_KEEP_DEFAULT);
     operation->settings = settings;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (json_object_get(changes, names[i]) != NULL)
             json_object_set(settings, names[i], json_object_get(changes, names[i]));
     if (json_dumpb(settings, NULL, 0, JSON_COMPACT) > SETTINGS_BYTES_MAX)

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "backup_internal.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "export.h"
 #include "jobs.h"
@@ -128,7 +129,7 @@ int operation_open(void *context, const char *name, const json_t *request,
 {
     struct agent *agent = context;
     const struct operation_type *type = NULL;
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(types); i++)
         if (strcmp(types[i]->name, name) == 0)
             type = types[i];
     if (type == NULL)

@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "api/vault.h"
 #include "base/address_scope.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -23,7 +24,7 @@
 /* ---- Settings */
 
 static const char *const secrets[] = {"password", "accessKeyId", "secretAccessKey", "sessionToken"};
-#define SECRETS_COUNT (sizeof(secrets) / sizeof(secrets[0]))
+#define SECRETS_COUNT ARRAY_LENGTH(secrets)
 
 json_t *backup_settings_read(struct agent *agent, struct error *error)
 {

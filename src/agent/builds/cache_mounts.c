@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "build/builder.h"
 #include "builds_internal.h"
@@ -43,7 +44,7 @@ void cache_mounts_lend(struct agent_build *build)
     static const char *const parents[] = {"build", "build/cache"};
     char name[NAME_MAX];
     const char *data_dir = build->agent->options->data_dir;
-    for (size_t i = 0; i < sizeof(parents) / sizeof(parents[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parents); i++) {
         TEXT_FORMAT(build->cache_dir, "%s/%s", data_dir, parents[i]);
         (void)mkdir(build->cache_dir, 0700);
     }

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/time.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http/client.h"
@@ -123,7 +124,7 @@ static int prepare_acme_worker(struct worker_task *task, struct error *error)
     *step = (struct acme_step){.object = json_loads(worker_take_string(&fields), 0, NULL),
                                .revision = request.revision,
                                .may_be_placed = request.may_be_placed != 0};
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++)
         buf_append_text(strings[i], worker_take_string(&fields));
     const struct http_tls_options options = {
         .ca_pem = step->ca_bundle.size_bytes > 0 ? buf_text(&step->ca_bundle) : NULL};
@@ -190,7 +191,7 @@ int acme_worker_call(struct acme_step *step, wall_ms_t now_wall_ms, uint64_t dur
     MEM_AUTO char *object = json_dumps(step->object, JSON_COMPACT);
     buf_append(&request, &head, sizeof(head));
     worker_put_string(&request, object);
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++)
         worker_put_string(&request, buf_text(strings[i]));
     const struct worker_options options = {
         .kind = &acme_client, .request = bytes_of_buf(&request), .cancelled = cancelled};

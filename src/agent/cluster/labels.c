@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -40,7 +41,7 @@ static size_t initial_labels(const struct agent *agent,
         {"topology.kubernetes.io/zone", options->zone},
     };
     size_t count = 0;
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fixed); i++)
         if (fixed[i][1] != NULL)
             labels[count++] = (struct wire_label){.name = bytes_of_string(fixed[i][0]),
                                                   .value = bytes_of_string(fixed[i][1])};

@@ -8,6 +8,7 @@
 #include "api/api.h"
 #include "api/token.h"
 #include "api_child.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -172,7 +173,7 @@ static size_t list_addresses(const struct agent *agent, struct address ret_addre
     ret_addresses[count++] = agent->advertise;
     ret_addresses[count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
     store_be(ret_addresses[count++].ip + 12, model_api_service_ip(agent->service_range), 4);
-    for (size_t i = 0; i < sizeof(loopback) / sizeof(loopback[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(loopback); i++)
         ret_addresses[count++] = loopback[i];
     count = add_floating(agent, ret_addresses, count);
     if (uv_interface_addresses(&interfaces, &interfaces_count) != 0)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "os/program.h"
 #include "pod_network.h"
@@ -17,7 +18,7 @@ static const char *const docker_matches[] = {
     "-o " PODNET_LINK_PREFIX "+",
     "-m connmark --mark " BIT_MATCH(PODNET_CONNECTION_MARK),
 };
-#define DOCKER_MATCHES_COUNT (sizeof(docker_matches) / sizeof(docker_matches[0]))
+#define DOCKER_MATCHES_COUNT ARRAY_LENGTH(docker_matches)
 
 static bool succeeds(const char *command)
 {

@@ -5,6 +5,7 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/object/owner.h"
@@ -139,7 +140,7 @@ static void report_all(struct policy_feed *feed)
     for (size_t i = 0; i < result->namespaces_count; i++) {
         const char *parts[] = {problem_of(feed, i), result->namespaces[i].name,
                                result->namespaces[i].policy_name};
-        for (size_t j = 0; j < sizeof(parts) / sizeof(parts[0]) && parts[0] != NULL; j++)
+        for (size_t j = 0; j < ARRAY_LENGTH(parts) && parts[0] != NULL; j++)
             hash = hash64(parts[j], strlen(parts[j]), hash);
     }
     for (size_t i = 0; i < result->namespaces_count && hash != feed->reported_hash; i++)

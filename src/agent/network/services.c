@@ -6,6 +6,7 @@
 #include "api/api.h"
 #include "api/api_service.h"
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -236,7 +237,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         {service->floating_ip, floats ? spec->ports[port].port : service->balancer_ports[port],
          spec->external_local},
     };
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         if (places[i].port == 0 || (i > 0 && service->over_budget))
             continue;
         struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];

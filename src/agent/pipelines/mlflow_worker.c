@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/percent.h"
@@ -174,7 +175,7 @@ int mlflow_worker_export(const struct mlflow_order *order, const atomic_bool *ca
     struct worker_process process;
     struct bytes body;
     buf_append(&request, &order->server, sizeof(order->server));
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++)
         worker_put_string(&request, strings[i]);
     const struct worker_options options = {
         .kind = &mlflow_worker, .request = bytes_of_buf(&request), .cancelled = cancelled};

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -297,7 +298,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
     if (secrets_fd >= 0)
         (void)dirtree_remove(secrets_fd, id);
     const int fds[] = {fd, run_fd, secrets_fd};
-    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fds); i++)
         fd_close(fds[i]);
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "api/token.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_text.h"
@@ -62,7 +63,7 @@ static void add_volume(struct podspec *podspec)
                                         .kind = MODEL_VOLUME_FILES,
                                         .read_only = true,
                                         .items = items,
-                                        .items_count = sizeof(items) / sizeof(items[0]),
+                                        .items_count = ARRAY_LENGTH(items),
                                         .secret = true};
     /* A container that mounts something at or below the path provides its own credentials. */
     podspec_add_volume(podspec, &volume, SERVICE_ACCOUNT_PATH, true);
@@ -77,7 +78,7 @@ void service_account_add(const struct agent *agent, struct podspec *podspec)
     const struct model_pair variables[] = {{"KUBERNETES_SERVICE_HOST", podspec_strdup(podspec, ip)},
                                            {"KUBERNETES_SERVICE_PORT", "443"},
                                            {"KUBERNETES_SERVICE_PORT_HTTPS", "443"}};
-    podspec_add_variables(podspec, variables, sizeof(variables) / sizeof(variables[0]));
+    podspec_add_variables(podspec, variables, ARRAY_LENGTH(variables));
     if (wants_token(agent, &podspec->spec))
         add_volume(podspec);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "image/shared_digest.h"
@@ -62,7 +63,7 @@ bool pod_status_is_rejection(const char *reason)
     static const char *const rejections[] = {
         "CreateContainerConfigError", "CreateContainerError", "ErrImageNeverPull", "ErrImagePull",
         "FailedCreatePodSandBox",     "ImagePullBackOff",     "InvalidImageName",  "StartError"};
-    for (size_t i = 0; i < sizeof(rejections) / sizeof(rejections[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rejections); i++)
         if (strcmp(reason, rejections[i]) == 0)
             return true;
     return false;

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -26,7 +27,7 @@
 #define SIGNAL_STACK_BYTES ((size_t)64 << 10)
 
 static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
-#define FATAL_SIGNALS_COUNT (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
+#define FATAL_SIGNALS_COUNT ARRAY_LENGTH(fatal_signals)
 
 /* The file format, in host byte order. */
 struct table {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -41,7 +42,7 @@ static const enum disk_table disk_tables[] = {
 
 /* How long a change may wait for others to share its commit, unless the core is waiting for it.
  * Objects that nothing waits for come from peers (docs/adr/0127). */
-static const uint64_t gather_ms_by_table[sizeof(disk_tables) / sizeof(disk_tables[0])] = {
+static const uint64_t gather_ms_by_table[ARRAY_LENGTH(disk_tables)] = {
     [EFFECT_TABLE_MEMBER] = 100,
     [EFFECT_TABLE_OBJECT] = 10,
     [EFFECT_TABLE_HISTORY] = 10,
@@ -177,7 +178,7 @@ int state_restore(struct agent *agent, struct error *error)
     static const enum effect_table order[] = {EFFECT_TABLE_META,       EFFECT_TABLE_HISTORY,
                                               EFFECT_TABLE_OBJECT,     EFFECT_TABLE_MEMBER,
                                               EFFECT_TABLE_ASSIGNMENT, EFFECT_TABLE_REGISTER};
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(order); i++) {
         struct restoring restoring = {.agent = agent, .table = order[i], .error = error};
         if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)
             return -1;

@@ -8,6 +8,7 @@
 #include "agent_internal.h"
 #include "api/alerts.h"
 #include "api/api.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -88,7 +89,7 @@ static void enqueue(struct agent *agent, const struct effect *effect)
                                     &queued->effect.body, &queued->effect.text};
     uint8_t *data = queued->data;
     queued->effect = *effect;
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++) {
         if (fields[i]->size_bytes > 0)
             memcpy(data, fields[i]->data, fields[i]->size_bytes);
         fields[i]->data = data;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/disk.h"
@@ -118,7 +119,7 @@ void submits_init(struct agent *agent)
 void submits_free(struct agent *agent)
 {
     struct pending_submit **const lists[] = {&agent->submits->pending, &agent->submits->replied};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         while (*lists[i] != NULL) {
             struct pending_submit *next = (*lists[i])->next;
             free_submit(*lists[i]);

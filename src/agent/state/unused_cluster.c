@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "disk/disk.h"
@@ -67,7 +68,7 @@ static int move_cluster_files(const char *data_dir, const char *target, struct e
     static const char *const names[] = {"key", "ring", "state.mdb"};
     if (mkdir(target, 0700) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cannot create %s", target);
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         buf_auto_t from = BUF_INIT, to = BUF_INIT;
         buf_printf(&from, "%s/%s", data_dir, names[i]);
         buf_printf(&to, "%s/%s", target, names[i]);

@@ -3,6 +3,7 @@
 
 #include "admin.h"
 #include "api/host/keys.h"
+#include "base/array.h"
 #include "base/minmax.h"
 #include "model/object/harm.h"
 #include "shoal/authority_keys.h"
@@ -264,7 +265,7 @@ void keys_step(struct api_request *request)
         json != NULL &&
         json_unpack(json, "{s:s, s?:I, s?:b}", "action", &name, "id", &id, "force", &force) == 0 &&
         id >= 0 && id <= UINT8_MAX;
-    for (size_t i = 0; is_valid && i < sizeof(key_actions) / sizeof(key_actions[0]); i++)
+    for (size_t i = 0; is_valid && i < ARRAY_LENGTH(key_actions); i++)
         if (strcmp(name, key_actions[i].name) == 0)
             action = &key_actions[i];
     if (action == NULL)

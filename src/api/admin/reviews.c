@@ -6,6 +6,7 @@
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "auth/rbac.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "custom/definitions.h"
 #include "model/encoding/json_field.h"
@@ -111,7 +112,7 @@ static json_t *verbs_of(struct api *api, const struct access_user *user,
     static const char *const verbs[] = {"get",    "list",  "watch",  "create",
                                         "update", "patch", "delete", "deletecollection"};
     json_t *permitted = json_array();
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(verbs); i++) {
         const struct access_attrs attrs = {.verb = verbs[i],
                                            .group = kind->group,
                                            .resource = kind->plural,

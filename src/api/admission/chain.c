@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
@@ -64,7 +65,7 @@ static const struct admission_step *const steps[] = {
     &policies_step,
     &validating_webhooks_step,
 };
-#define STEPS_COUNT (sizeof(steps) / sizeof(steps[0]))
+#define STEPS_COUNT ARRAY_LENGTH(steps)
 
 bool admission_may_apply(struct api *api, unsigned phases,
                          const struct model_admission_request *request)
@@ -190,7 +191,7 @@ void admission_cancel(struct admission_chain *chain)
         request->user_info,    request->equivalents,   request->namespace_object,
         chain->result.failure, chain->result.warnings, chain->result.object,
         chain->strings,        chain->versions};
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(values); i++)
         json_decref(values[i]);
     conversion_cancel(chain->conversion);
     work_cancel(chain->api, &chain->work);
@@ -236,7 +237,7 @@ struct admission_chain *admission_start(struct api *api, unsigned phases,
     const char **const strings[] = {
         &own->operation,        &own->api_version, &own->resource,       &own->subresource,
         &own->kind_api_version, &own->kind,        &own->namespace_name, &own->name};
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++) {
         json_array_append_new(chain->strings, present_text(bytes_of_string(*strings[i])));
         *strings[i] = json_text(json_array_get(chain->strings, i));
     }

@@ -7,6 +7,7 @@
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "auth/trust.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -138,7 +139,7 @@ static void check_identity(const json_t *before, const json_t *after, struct buf
 {
     static const char *const paths[] = {"metadata.name", "metadata.namespace",
                                         "metadata.generateName", "metadata.ownerReferences"};
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]) && problem->size_bytes == 0; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(paths) && problem->size_bytes == 0; i++) {
         const json_t *was = field_at(before, paths[i]), *is = field_at(after, paths[i]);
         if (was != is && !json_equal(was, is))
             buf_printf(problem, "%s: cannot be changed in an object that a controller creates",

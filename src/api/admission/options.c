@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admit.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "model/encoding/json_field.h"
@@ -38,7 +39,7 @@ static void add_delete_options(struct api_request *request, json_t *options)
     json_auto_t *body = request->body.size_bytes > 0 ? body_document(request) : NULL;
     if (grace_s != NULL && grace_s[0] != '\0')
         json_object_set_new(options, names[0], json_integer(strtol(grace_s, NULL, 10)));
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (!json_is_null(json_object_get(body, names[i])))
             json_object_set(options, names[i], json_object_get(body, names[i]));
     add_text(request, "propagationPolicy", options);
@@ -76,7 +77,7 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
             json_object_set_new(options, "path", present_text(bytes_of_buf(&path)));
         return options;
     }
-    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(flags); i++)
         if (request_flag(request, flags[i]))
             json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -68,7 +69,7 @@ static void deny(struct progress *progress, const json_t *binding, const char *r
     size_t i = 0;
     if (progress->code != 0)
         return;
-    while (i + 1 < sizeof(codes) / sizeof(codes[0]) && strcmp(codes[i].reason, reason) != 0)
+    while (i + 1 < ARRAY_LENGTH(codes) && strcmp(codes[i].reason, reason) != 0)
         i++;
     progress->code = codes[i].code;
     progress->reason = codes[i].reason;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -93,7 +94,7 @@ static int check_types(const json_t *document, struct error *error)
         {"response.status.reason", JSON_STRING},
         {"response.status.details", JSON_OBJECT},
     };
-    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(members); i++)
         if (!is_optional(document, members[i].path, members[i].type))
             return error_set(error, ERROR_INVALID, "failed to call webhook: %s has the wrong type",
                              members[i].path);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "aggregation.h"
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -171,10 +172,10 @@ static json_t *read_resource(const json_t *given)
     static const char *const lists[] = {"shortNames", "categories"};
     json_t *entry = json_pack("{s:b, s:o}", "namespaced", (int)field_true(given, "namespaced"),
                               "verbs", only_strings(json_object_get(given, "verbs")));
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++)
         if (field_text(given, texts[i])[0] != '\0')
             json_object_set(entry, texts[i], json_object_get(given, texts[i]));
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         if (json_array_size(json_object_get(given, lists[i])) > 0)
             json_object_set_new(entry, lists[i], only_strings(json_object_get(given, lists[i])));
     return entry;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -29,7 +30,7 @@
 static const char *const rbac_prefixes[] = {RBAC_PREFIX("roles"), RBAC_PREFIX("clusterroles"),
                                             RBAC_PREFIX("rolebindings"),
                                             RBAC_PREFIX("clusterrolebindings")};
-#define RBAC_PREFIXES_COUNT (sizeof(rbac_prefixes) / sizeof(rbac_prefixes[0]))
+#define RBAC_PREFIXES_COUNT ARRAY_LENGTH(rbac_prefixes)
 
 /* One subject of one binding. */
 struct rbac_link {

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+
 /* The level that an action requires: a role, or cluster administrator. */
 enum level {
     LEVEL_NOBODY = ACCESS_NOBODY, /* No credential is required. */
@@ -149,7 +151,7 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
      * covers a custom resource only if a ClusterRole is aggregated into it (rbac.c). */
     if (model_group_is_custom(attrs->group))
         return access_is_owner(user);
-    for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(resources); i++) {
         if (strcmp(resources[i].group, attrs->group) != 0 ||
             (resources[i].resource != NULL && strcmp(resources[i].resource, attrs->resource) != 0))
             continue;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
@@ -96,7 +97,7 @@ static struct api_request *scale_request(struct api *api, const struct autoscale
     struct api_request *request = request_new(api, &(struct api_client){.local = true});
     request->user = (struct access_user){.name = RESCALER_USER, .role = ACCESS_ADMIN};
     request->method = HTTP1_PUT;
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         request->parts[request->parts_count++] = mem_strdup(parts[i]);
         buf_printf(&path, "/%s", parts[i]);
     }

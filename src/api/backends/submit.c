@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/memory.h"
@@ -53,7 +54,7 @@ static void set_identity(struct cache *cache, const struct core_request *request
     struct api *api = cache->api;
     const struct instant now = api_now(api);
     json_t *metadata = json_object_get(object, "metadata");
-    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kept); i++) {
         json_t *value = json_object_get(json_object_get(live, "metadata"), kept[i]);
         if (value != NULL)
             json_object_set(metadata, kept[i], value);

@@ -1,5 +1,6 @@
 /* Conversions for which a request about one object waits. Their results last as long as the
  * request, so nothing is cached between requests. */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "conversion.h"
@@ -47,7 +48,7 @@ static json_t *with_metadata_of(const json_t *object, const json_t *converted)
 void conversion_copy_metadata(const json_t *converted, json_t *metadata)
 {
     static const char *const names[] = {"labels", "annotations"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         json_object_del(metadata, names[i]);
         json_object_set_new(
             metadata, names[i],

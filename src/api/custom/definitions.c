@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
@@ -77,7 +78,7 @@ static const struct {
     {"listKind", "ListKindConflict", true, false},
     {"shortNames", "ShortNamesConflict", false, false},
 };
-#define NAME_FIELDS_COUNT (sizeof(name_fields) / sizeof(name_fields[0]))
+#define NAME_FIELDS_COUNT ARRAY_LENGTH(name_fields)
 
 /* `taken` maps each name to its definition. */
 static void claim_name(struct definition *definition, size_t field, const char *name, json_t *taken)

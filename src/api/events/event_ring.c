@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -38,7 +39,7 @@ static void entry_fini(struct entry *entry)
 {
     char *const texts[] = {entry->namespace_name, entry->name,   entry->uid,    entry->owner_name,
                            entry->container,      entry->reason, entry->message};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++)
         mem_free(texts[i]);
 }
 

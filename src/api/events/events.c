@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
@@ -51,10 +52,10 @@ static void normalize(json_t *event)
 {
     static const char *const times[] = {"firstTimestamp", "lastTimestamp", "eventTime"};
     static const char *const texts[] = {"reportingComponent", "reportingInstance"};
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(times); i++)
         if (json_object_get(event, times[i]) == NULL)
             json_object_set_new(event, times[i], json_null());
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++)
         if (json_object_get(event, texts[i]) == NULL)
             json_object_set_new(event, texts[i], json_string(""));
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
@@ -252,7 +253,7 @@ void history_query_all(struct api_request *request)
     peer_target_segment(&target, request->name);
     peer_target_segment(&target, "here");
     peer_target_query(&target, "scope", log_scope_of(request->api, namespace_name).id);
-    for (size_t i = 0; i < sizeof(passed) / sizeof(passed[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(passed); i++)
         peer_target_query(&target, passed[i], history_parameter(request, passed[i]));
     gather(request, target, own, &history_handler, history_result_new(request));
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "custom/definitions.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
@@ -70,7 +71,7 @@ static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *statu
         {"ScaleUpLimit", "the desired count is rising faster than behavior.scaleUp allows"},
         {"ScaleDownLimit", "the desired count is falling faster than behavior.scaleDown allows"},
     };
-    size_t at = sizeof(reasons) / sizeof(reasons[0]) - 1;
+    size_t at = ARRAY_LENGTH(reasons) - 1;
     while (at > 0 && strcmp(limit, reasons[at][0]) != 0)
         at--;
     present_condition(status, "ScalingLimited", at > 0, reasons[at][0], reasons[at][1],

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -43,7 +44,7 @@ static const struct {
      "\"resources\":[\"subjectaccessreviews\"]}]",
      NULL},
 };
-#define BUILTINS_COUNT (sizeof(builtins) / sizeof(builtins[0]))
+#define BUILTINS_COUNT ARRAY_LENGTH(builtins)
 
 static size_t builtin_find(const char *name)
 {
@@ -68,7 +69,7 @@ static json_t *rules_of(enum access_role role)
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         json_auto_t *permitted = json_array();
-        for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && info->namespaced; i++) {
+        for (size_t i = 0; i < ARRAY_LENGTH(verbs) && info->namespaced; i++) {
             const struct access_attrs attrs = {.verb = verbs[i],
                                                .group = info->group,
                                                .resource = info->plural,

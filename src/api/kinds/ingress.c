@@ -8,6 +8,7 @@
 #include "api/vault.h"
 #include "autoscalers.h"
 #include "base/address.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -403,7 +404,7 @@ static void add_requests(void *user, const struct api_requests *requests)
     struct count *count = user;
     if (strcmp(requests->ingress, count->ingress) != 0)
         return;
-    for (size_t i = 0; i < sizeof(count->by_code) / sizeof(count->by_code[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(count->by_code); i++)
         count->by_code[i] += requests->by_code[i];
     count->duration_ms += requests->duration_ms;
 }
@@ -416,7 +417,7 @@ static json_t *count_requests(struct api *api, const char *key)
     if (model_key_parse(key, &parsed))
         TEXT_FORMAT(count.ingress, "%s/%s", parsed.namespace_name, parsed.name);
     api->host.ingress->each_route(api->host.context, add_requests, &count);
-    for (size_t i = 0; i < sizeof(count.by_code) / sizeof(count.by_code[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(count.by_code); i++)
         total += count.by_code[i];
     return json_pack("{s:I, s:I, s:I}", "total", (json_int_t)total, "serverErrors",
                      (json_int_t)count.by_code[5], "meanMilliseconds",

@@ -1,6 +1,7 @@
 /* The status and the finalizers of a namespace. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "custom/definitions.h"
 #include "kinds.h"
@@ -80,7 +81,7 @@ static const struct {
      "SomeFinalizersRemain"},
 };
 
-#define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
+#define CONDITIONS_COUNT ARRAY_LENGTH(conditions)
 
 json_t *namespace_status(struct api *api, const struct store_object *object)
 {

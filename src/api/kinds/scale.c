@@ -1,4 +1,5 @@
 #include "scale.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -36,7 +37,7 @@ json_t *scale_of(json_t *workload, struct scale_paths paths)
                                                 "creationTimestamp"};
     buf_auto_t selector = BUF_INIT;
     json_t *metadata = json_object();
-    for (size_t i = 0; i < sizeof(metadata_keys) / sizeof(metadata_keys[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(metadata_keys); i++) {
         json_t *value = json_object_get(json_object_get(workload, "metadata"), metadata_keys[i]);
         if (value != NULL)
             json_object_set(metadata, metadata_keys[i], value);

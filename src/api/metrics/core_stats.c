@@ -1,6 +1,7 @@
 /* The table of core statistics, shared by `gossip status` and /metrics. */
 #include <string.h>
 
+#include "base/array.h"
 #include "core_stats.h"
 
 #define STAT_INFO(field, name, gauge, help)                                                        \
@@ -65,7 +66,7 @@ static const struct stat_info stat_infos[] = {
 
 size_t stat_infos_count(void)
 {
-    return sizeof(stat_infos) / sizeof(stat_infos[0]);
+    return ARRAY_LENGTH(stat_infos);
 }
 
 const struct stat_info *stat_infos_at(size_t index)

@@ -7,6 +7,7 @@
 #include "api/host/images.h"
 #include "api/host/logs.h"
 #include "api/host/metrics.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "core_stats.h"
 #include "metrics.h"
@@ -46,7 +47,7 @@ static void put_members(struct buf *out, const struct core_stats *stats)
         [CORE_MEMBER_LEFT] = stats->members_left,
     };
     heading(out, "members", true, "Members by state as seen by this node, including itself.");
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(counts); i++)
         buf_printf(out, "shoal_members{state=\"%s\"} %u\n",
                    core_member_status_name((enum core_member_status)i), counts[i]);
     single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
@@ -166,7 +167,7 @@ static void put_process(struct buf *out, const struct api_host *host)
         {"process_open_fds", "Number of open file descriptors.", process.files_count},
         {"process_max_fds", "Maximum number of open file descriptors.", process.files_max},
     };
-    for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(gauges); i++)
         buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %" PRIu64 "\n", gauges[i].name,
                    gauges[i].help, gauges[i].name, gauges[i].name, gauges[i].value);
 }

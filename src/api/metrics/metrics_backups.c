@@ -1,6 +1,7 @@
 /* The state of the off-site backups that this node is responsible for. */
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "metrics.h"
 #include "shoal/backups.h"
 
@@ -82,7 +83,7 @@ void metrics_put_backups(const struct api_host *host, struct buf *out)
         if (member->self)
             series.self = member->node;
     core_backup_of_cluster(host->core, &cluster);
-    for (size_t i = 0; i < sizeof(backup_families) / sizeof(backup_families[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(backup_families); i++) {
         const struct backup_family *family = series.family = &backup_families[i];
         buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", family->name, family->help,
                    family->name);

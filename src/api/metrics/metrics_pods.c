@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/host/metrics.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
@@ -155,7 +156,7 @@ static void put_family_header(struct buf *out, const char *name, const char *typ
 static void put_gpu_families(const struct api_host *host, struct buf *out)
 {
     json_auto_t *gpus = host->usage->gpus(host->context, NULL, NULL);
-    for (size_t i = 0; i < sizeof(gpu_families) / sizeof(gpu_families[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(gpu_families); i++) {
         struct gpu_writer writer = {host, out, &gpu_families[i]};
         put_family_header(out, writer.family->container_name, "gauge", writer.family->help);
         if (json_array_size(gpus) > 0)
@@ -168,7 +169,7 @@ static void put_gpu_families(const struct api_host *host, struct buf *out)
 void metrics_put_pods(const struct api_host *host, struct buf *out)
 {
     struct usage node_usage = host->usage->node(host->context);
-    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(families); i++) {
         struct writer writer = {.out = out, .family = &families[i]};
         put_family_header(out, families[i].name, families[i].type, families[i].help);
         host->usage->each_pod(host->context, put_pod, &writer);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/host/ingress.h"
+#include "base/array.h"
 #include "metrics.h"
 #include "shoal/certificates.h"
 
@@ -20,7 +21,7 @@ static void put_route(struct buf *out, const char *name, const struct api_reques
 static void put_codes(void *user, const struct api_requests *requests)
 {
     static const char *const codes[] = {"none", "1xx", "2xx", "3xx", "4xx", "5xx"};
-    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(codes); i++) {
         if (requests->by_code[i] == 0)
             continue;
         put_route(user, "requests_total", requests);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -125,7 +126,7 @@ static bool pump(void *state)
 {
     struct scrape *scrape = state;
     scrape->has_advanced = scrape->is_paused = false;
-    for (; scrape->stage < sizeof(stages) / sizeof(stages[0]); scrape->stage++) {
+    for (; scrape->stage < ARRAY_LENGTH(stages); scrape->stage++) {
         scrape->kind = stages[scrape->stage].kind;
         stages[scrape->stage].add(scrape);
         if (scrape->is_paused)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -328,7 +329,7 @@ static const struct family containers[] = {
 };
 /* clang-format on */
 
-#define FAMILIES(list) list, sizeof(list) / sizeof((list)[0])
+#define FAMILIES(list) list, ARRAY_LENGTH(list)
 static const struct group {
     const struct model_kind_info *kind;
     const char *infix;
@@ -352,7 +353,7 @@ static const struct group {
     {&model_kind_pod, "pod_init_container", "pod", FAMILIES(containers),
      "status.initContainerStatuses", true},
 };
-#define GROUPS_COUNT (sizeof(groups) / sizeof(groups[0]))
+#define GROUPS_COUNT ARRAY_LENGTH(groups)
 #define NAME_BYTES   96
 
 /* ---- Collecting */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admission/admit.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -85,7 +86,7 @@ static bool read_removal_options(struct api_request *request, const json_t *node
     struct delete_options options;
     json_auto_t *json = request->body.size_bytes > 0 ? body_document(request) : json_object();
     bool is_valid = json != NULL;
-    for (size_t i = 0; is_valid && i < sizeof(fields) / sizeof(fields[0]); i++) {
+    for (size_t i = 0; is_valid && i < ARRAY_LENGTH(fields); i++) {
         const char *wanted = field_text(field_at(json, "preconditions"), fields[i]);
         is_valid = wanted[0] == '\0' ||
                    strcmp(wanted, field_text(field_at(node, "metadata"), fields[i])) == 0;

@@ -6,6 +6,7 @@
 #include "admission/admit.h"
 #include "api/host/node.h"
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/node.h"
@@ -66,7 +67,7 @@ static bool confirm_cordon(struct api_request *request, const json_t *old, const
 static bool changes_only_cordon(const json_t *old, const json_t *node)
 {
     static const char *const paths[] = {"metadata.labels", "metadata.annotations", "spec.taints"};
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++) {
         const json_t *before = field_at(old, paths[i]), *after = field_at(node, paths[i]);
         if (before != after && !json_equal(before, after))
             return false;

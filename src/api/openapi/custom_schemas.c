@@ -1,6 +1,7 @@
 /* Publishes the schemas of custom resources as kube-apiserver does. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -30,7 +31,7 @@ static void reduce_to_v2(json_t *schema)
     const bool is_nullable = field_true(schema, "nullable");
     const bool is_open = is_nullable || field_true(schema, PRESERVES);
     json_t *required = json_object_get(schema, "required");
-    for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(unsupported); i++)
         json_object_del(schema, unsupported[i]);
     if (is_open) {
         json_object_del(schema, "items");

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "aggregation/aggregation.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "custom/definitions.h"
@@ -48,7 +49,7 @@ static json_t *patch_operation(const struct model_kind_info *kind, bool is_v2)
         "application/apply-patch+yaml", "application/json-patch+json",
         "application/merge-patch+json", "application/strategic-merge-patch+json"};
     json_t *json = operation(kind), *parameters = json_array();
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         json_array_append_new(
             parameters,
             is_v2 ? json_pack("{s:s, s:s, s:s}", "in", "query", "name", names[i], "type", "string")
@@ -59,7 +60,7 @@ static json_t *patch_operation(const struct model_kind_info *kind, bool is_v2)
         return json;
     json_t *content = json_object();
     /* A custom resource does not support the last type. */
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) - kind->is_custom; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(types) - kind->is_custom; i++)
         json_object_set_new(content, types[i], json_pack("{s:{s:s}}", "schema", "type", "object"));
     json_object_set_new(json, "requestBody", json_pack("{s:o}", "content", content));
     return json;

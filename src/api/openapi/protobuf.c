@@ -2,6 +2,7 @@
  * those of OpenAPIv2.proto in google/gnostic. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -149,9 +150,9 @@ static void put_schema(json_t *schema, struct buf *output)
 {
     JSON_OBJECT_FOREACH (name, value, schema) {
         size_t i = 0;
-        while (i < sizeof(keywords) / sizeof(keywords[0]) && strcmp(keywords[i].name, name) != 0)
+        while (i < ARRAY_LENGTH(keywords) && strcmp(keywords[i].name, name) != 0)
             i++;
-        if (i < sizeof(keywords) / sizeof(keywords[0]))
+        if (i < ARRAY_LENGTH(keywords))
             put_keyword(output, keywords[i].field, keywords[i].form, value);
         else if (string_has_prefix(name, "x-kubernetes-"))
             put_extension(output, 31, name, value);

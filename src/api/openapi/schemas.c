@@ -1,6 +1,7 @@
 /* Describes the built-in kinds in OpenAPI. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -30,7 +31,7 @@ static const struct {
 json_t *openapi_scalar_schemas(bool is_v2)
 {
     json_t *all = json_object();
-    for (size_t i = 0; i < sizeof(scalars) / sizeof(scalars[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(scalars); i++) {
         const char *type = scalars[i].type, *other_type = is_v2 ? NULL : scalars[i].other_type;
         json_t *json = json_pack("{s:s*, s:s*}", "type", other_type == NULL ? type : NULL, "format",
                                  scalars[i].format);
@@ -256,7 +257,7 @@ static void add_message_fields(struct openapi_types *types, const struct protobu
         else if (json_object_get(properties, wire->name) == NULL)
             json_object_set_new(properties, wire->name, field_schema(types, wire, NULL));
     }
-    for (size_t i = 0; i < sizeof(own_fields) / sizeof(own_fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(own_fields); i++)
         if (strcmp(own_fields[i].type, message->name) == 0)
             add_own_field(properties, own_fields[i].name);
 }
@@ -287,7 +288,7 @@ json_t *openapi_type_schema(struct openapi_types *types, const struct openapi_ty
     if (message != NULL)
         add_message_fields(types, message, properties);
     if (is_kind || (message != NULL && strcmp(message->name, "ObjectMeta") == 0))
-        for (size_t i = 0; i < sizeof(common_fields) / sizeof(common_fields[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(common_fields); i++)
             json_object_set_new(json_object_get(properties, common_fields[i].name), "description",
                                 json_string(common_fields[i].description));
     /* kubectl before 1.25 checks an edited object against this schema, including what we added. */

@@ -2,9 +2,10 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
-#include "base/json_text.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
@@ -14,7 +15,7 @@
 #define TOKEN_PATH  "/var/run/secrets/kubernetes.io/serviceaccount"
 
 static const char *const container_lists[] = {"initContainers", "containers"};
-#define CONTAINER_LISTS_COUNT (sizeof(container_lists) / sizeof(container_lists[0]))
+#define CONTAINER_LISTS_COUNT ARRAY_LENGTH(container_lists)
 
 /* ---- The token volume, as agent/pods/service_account.c mounts it */
 

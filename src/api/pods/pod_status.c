@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -231,9 +232,9 @@ json_t *pod_status(const struct wire_member *node, const struct wire_assignment 
                                          [WIRE_POD_PHASE_SUCCEEDED] = "Succeeded",
                                          [WIRE_POD_PHASE_FAILED] = "Failed"};
     const size_t phase = assignment->phase;
-    json_t *json = json_pack("{s:s, s:o}", "phase",
-                             phase < sizeof(phases) / sizeof(phases[0]) ? phases[phase] : "Unknown",
-                             "conditions", pod_conditions(assignment, spec));
+    json_t *json =
+        json_pack("{s:s, s:o}", "phase", phase < ARRAY_LENGTH(phases) ? phases[phase] : "Unknown",
+                  "conditions", pod_conditions(assignment, spec));
     if (assignment->node != 0) {
         add_containers(assignment, spec, node, json);
         json_object_set_new(json, "observedGeneration", pod_observed_generation(assignment));

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/kube/shoal.h"
@@ -124,7 +125,7 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
 static const struct scheduled_kind *scheduled_kind_of(const char *key)
 {
     const struct model_kind_info *kind = model_key_kind(key);
-    for (size_t i = 0; i < sizeof(scheduled_kinds) / sizeof(scheduled_kinds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(scheduled_kinds); i++)
         if (scheduled_kinds[i].kind == kind)
             return &scheduled_kinds[i];
     return NULL;

@@ -2,6 +2,7 @@
  * node. scripts/check verifies that every reason is listed. */
 #include <string.h>
 
+#include "base/array.h"
 #include "hints.h"
 
 static const char fix_floating[] = "Fix the error in the message. The agent on {name} needs packet "
@@ -184,7 +185,7 @@ static const struct {
      "Move some of the workloads that scale to zero to another namespace."},
     {"CSIMountLimit", "Run fewer pods with CSI volumes on {name}."},
 };
-#define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
+#define CONDITIONS_COUNT ARRAY_LENGTH(conditions)
 
 enum hint hint_of_condition(const char *reason)
 {

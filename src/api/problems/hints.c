@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 
@@ -45,7 +46,7 @@ static const char *name_of(struct bytes placeholder, const struct hint_names *na
                {"pod", names->pod},
                {"container", names->container},
                {"other", names->other}};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         if (bytes_equal_string(placeholder, all[i].placeholder))
             return all[i].name;
     UNREACHABLE();

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "kinds/implicit.h"
@@ -58,7 +59,7 @@ static const struct config_source {
      {"ConfigMapReplaced", PROBLEM_SEVERITY_NOTE, 0, HINT_CONFIG_REPLACED},
      HINT_CONFIGMAP_KEY_MISSING},
 };
-#define CONFIG_SOURCES_COUNT (sizeof(config_sources) / sizeof(config_sources[0]))
+#define CONFIG_SOURCES_COUNT ARRAY_LENGTH(config_sources)
 
 enum presence { PRESENCE_FOUND, PRESENCE_MISSING, PRESENCE_UNKNOWN };
 

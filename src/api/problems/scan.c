@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/gateway.h"
@@ -58,7 +59,7 @@ static const struct stage {
     {.kind = &model_gateway_kinds[MODEL_GRPC_ROUTE].info, .diagnose = diagnose_ingress},
     {.kind = &model_kind_service, .diagnose = diagnose_service},
 };
-#define STAGES_COUNT (sizeof(stages) / sizeof(stages[0]))
+#define STAGES_COUNT ARRAY_LENGTH(stages)
 
 bool scan_may_continue(struct problem_scan *scan)
 {

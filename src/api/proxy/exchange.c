@@ -5,6 +5,7 @@
 
 #include "api/host/exec.h"
 #include "api/host/https.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
@@ -26,7 +27,7 @@ static bool is_withheld(const struct http1_field *field)
     static const char *const prefixes[] = {"authorization", "impersonate-",    "shoal-",
                                            "host",          "accept-encoding", "x-forwarded-uri"};
     static const char token[] = UPGRADE_TOKEN_PROTOCOL;
-    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++) {
         size_t length = strlen(prefixes[i]);
         struct bytes name = field->name;
         if (prefixes[i][length - 1] == '-' && name.size_bytes > length)

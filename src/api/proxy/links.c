@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 
@@ -29,7 +30,7 @@ void links_rewrite_url(const struct links *links, struct bytes url, struct buf *
 {
     static const char *const schemes[] = {"//", "http://", "https://"};
     bool foreign = false;
-    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(schemes); i++) {
         if (!bytes_have_prefix(url, schemes[i]))
             continue;
         struct bytes authority = after(url, strlen(schemes[i]));
@@ -92,7 +93,7 @@ static bool is_among(const char *tag, const char *tags)
 
 static bool holds_url(const struct links *links)
 {
-    for (size_t i = 0; i < sizeof(url_attributes) / sizeof(url_attributes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(url_attributes); i++)
         if (strcmp(url_attributes[i].attribute, links->attribute) == 0)
             return is_among(links->tag, url_attributes[i].tags);
     return false;

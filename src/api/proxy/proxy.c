@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
@@ -248,7 +249,7 @@ void proxy_node_handle(struct api_request *request, const struct resource_path *
     if (!parse_destination(request, path, &destination))
         return;
     const char *tail = request->tail;
-    size_t index = 0, count = sizeof(node_paths) / sizeof(node_paths[0]);
+    size_t index = 0, count = ARRAY_LENGTH(node_paths);
     while (index < count &&
            !bytes_equal_string((struct bytes){(const uint8_t *)tail, strcspn(tail, "?")},
                                node_paths[index].path))

@@ -4,8 +4,9 @@
 
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "request/media_types.h"
 
@@ -20,7 +21,7 @@ bool aggregated_discovery_is_wanted(const struct api_request *request)
         if (strstr(range, "application/json") == NULL)
             continue;
         bool matches = true;
-        for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(parameters); i++)
             matches = matches && media_range_has(range, parameters[i]);
         if (matches || strstr(range, "as=") == NULL)
             return matches;

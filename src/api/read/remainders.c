@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -98,7 +99,7 @@ static void put_query(const struct api_request *request, struct buf *query)
     const char *const parts[] = {
         request->path, buf_text(&request->accept), request_query(request, "labelSelector"),
         request_query(request, "fieldSelector"), request_query(request, "includeObject")};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         buf_append_text(query, parts[i] != NULL ? parts[i] : "");
         buf_append_byte(query, 0);
     }

@@ -1,6 +1,7 @@
 /* Parses a request body into one object, and reports what is wrong with it. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
@@ -22,7 +23,7 @@ static size_t reported_length(const char *path)
                                        ".nodeSelector["};
     if (strcmp(path, "metadata.annotations[" MODEL_ANNOTATION_SOURCE_RANGES "]") == 0)
         return strlen(path);
-    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(maps); i++) {
         const char *found = strstr(path, maps[i]);
         if (found != NULL && !string_has_prefix(found, ".annotations[container.apparmor."))
             return (size_t)(found - path) + strlen(maps[i]) - 1;
@@ -35,7 +36,7 @@ static json_t *reported_field(const char *path, size_t length)
 {
     static const char *const lists[] = {"metadata.ownerReferences[",
                                         "spec.scopeSelector.matchExpressions["};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         if (string_has_prefix(path, lists[i]) && strchr(path, ']') != NULL)
             return json_sprintf("%.*s%s", (int)strlen(lists[i]) - 1, path, strchr(path, ']') + 1);
     return present_text((struct bytes){(const uint8_t *)path, length});

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -172,7 +173,7 @@ void respond_error(struct api_request *request, enum error_code code, const char
         {ERROR_TIMEOUT, 504, "Timeout"},       {ERROR_UNAVAILABLE, 503, "ServiceUnavailable"},
         {ERROR_UNSUPPORTED, 422, "Invalid"},
     };
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++)
         if (table[i].code == code) {
             respond_failure(request, table[i].status, table[i].reason, NULL, "%s", message);
             return;

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "api/token.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -136,7 +137,7 @@ static size_t proxy_path_bytes(const char *target)
     static const char *const patterns[] = {"/api/v1/namespaces/*/pods/*/proxy",
                                            "/api/v1/namespaces/*/services/*/proxy",
                                            "/api/v1/nodes/*/proxy"};
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(patterns); i++) {
         const char *at = target, *pattern = patterns[i];
         for (; *pattern == '*' || (*pattern != '\0' && *pattern == *at); pattern++)
             at += *pattern == '*' ? strcspn(at, "/?") : 1;

@@ -1,5 +1,6 @@
 /* Finds what the path of a request names. */
 #include "routes.h"
+#include "base/array.h"
 #include "model/validation/name.h"
 #include "server/route.h"
 
@@ -160,7 +161,7 @@ enum access_rule route_rule_of(struct api *api, const char *verb, const char *pa
                  {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
     /* Treat unknown verbs as PATCH, which no non-resource route accepts. */
     struct api_request request = {.api = api, .method = HTTP1_PATCH};
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(verbs); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
             request.method = verbs[i].method;
     request_parse_path(&request, path, strlen(path));

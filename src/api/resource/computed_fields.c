@@ -1,5 +1,6 @@
 /* Adds and removes the server-computed fields that distinguish a presented object from the stored
  * one. */
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -49,7 +50,7 @@ static void translate(json_t *json, const json_t *shown, const json_t *stored, c
 void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json)
 {
     const struct versions versions = read_versions(api, path);
-    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(maps); i++) {
         json_t *map = field_at(json, maps[i]), *value = NULL;
         const char *name = NULL;
         void *next = NULL;
@@ -69,7 +70,7 @@ void computed_fields_add(struct api *api, const struct resource_path *path, json
 {
     const struct versions versions = read_versions(api, path);
     json_t *metadata = json_object_get(json, "metadata");
-    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]) && versions.stored != NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(maps) && versions.stored != NULL; i++) {
         json_t *map = field_at(json, maps[i]);
         const json_t *stored = field_at(versions.stored, maps[i]);
         if (map == NULL && i > 0 && json_object_size(field_at(versions.shown, maps[i])) > 0) {
@@ -81,7 +82,7 @@ void computed_fields_add(struct api *api, const struct resource_path *path, json
                 json_object_set(map, name, value);
         }
     }
-    for (size_t i = 0; i < sizeof(identity) / sizeof(identity[0]) && versions.stored != NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(identity) && versions.stored != NULL; i++) {
         json_t *value = json_object_get(json_object_get(versions.shown, "metadata"), identity[i]);
         if (value != NULL)
             json_object_set(metadata, identity[i], value);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -215,7 +216,7 @@ static bool is_set_by_server(struct bytes field)
 {
     static const char *const fields[] = {"uid", "resourceVersion", "generation",
                                          "creationTimestamp", "deletionTimestamp"};
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         if (bytes_equal_string(field, fields[i]))
             return true;
     return false;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "request/routes.h"
 
@@ -17,7 +18,7 @@ static bool is_about_node(const struct route *route)
         "/healthz",         "/livez",         "/version",         "/metrics",
         "/shoal/v1/gossip", "/shoal/v1/keys", "/shoal/v1/nodes/", "/shoal/v1/quarantines",
         "/shoal/v1/servers"};
-    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++)
         if (string_has_prefix(route->path, prefixes[i]))
             return true;
     return route->rule == RULE_NODE || route->rule == RULE_OWNER_OR_NODE ||

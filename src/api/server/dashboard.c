@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "auth/oidc.h"
+#include "base/array.h"
 #include "dashboard/files.h"
 #include "read/read.h"
 
@@ -37,7 +38,7 @@ void dashboard_handle(struct api_request *request)
     buf_append_text(&policy, DASHBOARD_POLICY);
     oidc_token_origin(request->api, &policy);
     respond_header(request, "Content-Security-Policy", buf_text(&policy));
-    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(headers); i++)
         respond_header(request, headers[i].name, headers[i].value);
     respond(request, 200, file->type, (struct bytes){file->data, file->size_bytes});
 }

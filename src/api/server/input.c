@@ -3,6 +3,7 @@
 
 #include "audit/record.h"
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "connection.h"
@@ -45,7 +46,7 @@ static const struct {
 
 static void parse_header(struct api_request *request, const struct http1_field *field)
 {
-    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(headers); i++) {
         if (!http1_equals_nocase(field->name, headers[i].name))
             continue;
         struct buf *value = (struct buf *)(void *)((char *)request + headers[i].offset);

@@ -13,6 +13,7 @@
 #include "auth/issuer.h"
 #include "auth/oidc.h"
 #include "auth/sessions.h"
+#include "base/array.h"
 #include "bootstrap.h"
 #include "custom/custom.h"
 #include "dashboard.h"
@@ -364,8 +365,8 @@ static const struct subresource subresources[] = {
     {"history", NULL, is_stored, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
 };
 
-const struct route_tables route_tables = {routes, sizeof(routes) / sizeof(routes[0]), subresources,
-                                          sizeof(subresources) / sizeof(subresources[0])};
+const struct route_tables route_tables = {routes, ARRAY_LENGTH(routes), subresources,
+                                          ARRAY_LENGTH(subresources)};
 
 /* Returns true for the requests whose operation in admission is CONNECT. */
 static bool is_connection(const struct subresource *subresource)
@@ -505,7 +506,7 @@ static void serve_route(struct api_request *request)
     struct error error = ERROR_INIT;
     bool writes = request->route->handle == offsite_start_operation &&
                   strcmp(request->name, "configure") == 0;
-    for (size_t i = 0; i < sizeof(writers) / sizeof(writers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(writers); i++)
         writes = writes || request->route->handle == writers[i];
     /* Requests that any pod may send could flood the log, so their handlers decide. */
     if (request->method != HTTP1_GET && request->rule != RULE_RESOURCE &&

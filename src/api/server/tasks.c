@@ -12,6 +12,7 @@
 #include "auth/trust.h"
 #include "autoscaling/metric_polls.h"
 #include "autoscaling/rescaler.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -149,7 +150,7 @@ static const struct {
 boot_ms_t api_deadline(const struct api *api)
 {
     boot_ms_t deadline_boot_ms = BOOT_MS_NEVER;
-    for (size_t i = 0; i < sizeof(tasks) / sizeof(tasks[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(tasks); i++) {
         const boot_ms_t due_boot_ms =
             tasks[i].deadline != NULL ? tasks[i].deadline(api) : BOOT_MS_NEVER;
         if (due_boot_ms < deadline_boot_ms)
@@ -161,7 +162,7 @@ boot_ms_t api_deadline(const struct api *api)
 void api_tick(struct api *api)
 {
     api_flush(api);
-    for (size_t i = 0; i < sizeof(tasks) / sizeof(tasks[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(tasks); i++) {
         tasks[i].tick(api);
         api_flush(api);
     }

@@ -2,6 +2,7 @@
  * rely on them, for example on a finished Job staying finished. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
@@ -13,7 +14,7 @@ struct status_violation {
     const char *message;
 };
 
-#define FIRST_VIOLATION(list) first_violation(list, sizeof(list) / sizeof((list)[0]))
+#define FIRST_VIOLATION(list) first_violation(list, ARRAY_LENGTH(list))
 
 static const char *first_violation(const struct status_violation *list, size_t count)
 {
@@ -38,7 +39,7 @@ static const char *check_job_conditions(const json_t *before, const json_t *stat
     const bool is_failed = status_holds(status, "Failed");
     const bool is_failing = status_holds(status, "FailureTarget");
     bool is_undone = false;
-    for (size_t i = 0; i < sizeof(terminal) / sizeof(terminal[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(terminal); i++)
         is_undone |= status_holds(before, terminal[i]) && !status_holds(status, terminal[i]);
     const struct status_violation violations[] = {
         {is_undone, "conditions: a terminal condition cannot be disabled"},
@@ -137,7 +138,7 @@ bool external_job_check(struct api_request *request, const struct resource_path 
     const char *const messages[] = {
         check_job_conditions(before, status), check_job_counts(spec, before, status),
         check_job_times(spec, before, status), check_job_indexes(spec, status)};
-    for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(messages); i++)
         if (messages[i] != NULL) {
             respond_failure(request, 422, "Invalid", NULL, "status.%s", messages[i]);
             return false;

@@ -1,6 +1,7 @@
 /* Extended resources that clients add to status.capacity of a Node. The node reads them from the
  * stored status and announces them like its devices, so for a moment after a write, the computed
  * capacity is out of date. A removed resource is therefore stored as null, which hides it. */
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
@@ -52,7 +53,7 @@ void capacity_show(const json_t *stored, json_t *object)
 {
     static const char *const maps[] = {"status.capacity", "status.allocatable"};
     JSON_OBJECT_FOREACH (name, quantity, json_object_get(stored, "capacity")) {
-        for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(maps); i++)
             if (json_is_null(quantity))
                 json_object_del(field_at(object, maps[i]), name);
             else

@@ -1,6 +1,7 @@
 /* What Jobs add to a write. */
 
 #include "kinds/jobs.h"
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -27,7 +28,7 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
     if (field_at(stored, "metadata.labels") == NULL &&
         json_equal(field_at(json, "metadata.labels"), labels))
         json_object_del(json_object_get(json, "metadata"), "labels");
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         json_t *before = json_object_get(field_at(stored, JOB_TEMPLATE_LABELS), names[i]);
         if (!json_equal(json_object_get(labels, names[i]), shown))
             continue;

@@ -1,5 +1,6 @@
 /* Removes the defaults and computed fields that a Pod is shown with from a write. */
 
+#include "base/array.h"
 #include "pods/pod_defaults.h"
 #include "request/request.h"
 #include "strategies.h"
@@ -10,7 +11,7 @@
 static void remove_assigned_fields(struct write *write, const json_t *stored, json_t *spec)
 {
     static const char *const names[] = {"nodeName", "ephemeralContainers", "securityContext"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const json_t *given = json_object_get(spec, names[i]);
         if (given == NULL || json_object_get(stored, names[i]) != NULL)
             continue;

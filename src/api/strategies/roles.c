@@ -4,6 +4,7 @@
 
 #include "auth/authorize.h"
 #include "auth/rbac.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
@@ -148,7 +149,7 @@ static bool holds_level(struct comparison *comparison, enum access_role level)
                                  .namespace_name =
                                      everywhere ? EVERY_NAMESPACE : comparison->namespace_name,
                                  .name = ""};
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && verbs[i].level <= level; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(verbs) && verbs[i].level <= level; i++) {
         attrs.verb = verbs[i].verb;
         held = held && holds(comparison, &attrs);
     }

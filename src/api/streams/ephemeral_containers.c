@@ -7,6 +7,7 @@
 #include "admission/admit.h"
 #include "api/host/exec.h"
 #include "auth/trust.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
@@ -65,7 +66,7 @@ static bool has_allowed_fields(struct api_request *request, const json_t *contai
     static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
                                            "startupProbe", "lifecycle",     "restartPolicy"};
     const char *field = NULL;
-    for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(unwanted); i++)
         if (json_object_get(container, unwanted[i]) != NULL)
             field = unwanted[i];
     if (json_object_size(json_object_get(container, "resources")) > 0)
@@ -85,7 +86,7 @@ static json_t *wrap_in_pod(struct api *api, const json_t *pod, const json_t *con
                                          "nodeName"};
     json_t *spec = json_deep_copy(json_object_get(pod, "spec"));
     json_t *only = json_deep_copy(container);
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(others); i++)
         json_object_del(spec, others[i]);
     json_object_del(only, "targetContainerName");
     json_object_set_new(spec, "containers", json_pack("[o]", only));

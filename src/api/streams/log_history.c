@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/logs.h"
+#include "base/array.h"
 #include "log_origin.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -151,7 +152,7 @@ static void list_all(struct api_request *request, const char *namespace_name)
     const struct log_scope scope = log_scope_of(request->api, namespace_name);
     struct peer_target target = PEER_TARGET("/shoal/v1/logs/here");
     peer_target_query(&target, "scope", scope.id);
-    for (size_t i = 0; i < sizeof(passed) / sizeof(passed[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(passed); i++)
         if (request_query(request, passed[i]) != NULL)
             peer_target_query(&target, passed[i], request_query(request, passed[i]));
     gather(request, target, own, &handler,

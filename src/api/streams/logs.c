@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/host/logs.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "lookup/lookup.h"
 #include "model/units/rfc3339.h"
@@ -148,7 +149,7 @@ static bool check_options(struct api_request *request)
         const char *name;
         int min;
     } numbers[] = {{"tailLines", 0}, {"limitBytes", 1}, {"sinceSeconds", 1}};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(numbers); i++) {
         const char *name = numbers[i].name, *text = request_query(request, name);
         char *rest = NULL;
         if (text == NULL)

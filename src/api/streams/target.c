@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -69,7 +70,7 @@ bool target_check_container(struct api_request *request)
     /* If this node cannot show the pod's spec, the runtime decides. */
     bool is_valid = count == 0 || (name == NULL && count == 1);
     buf_auto_t names = BUF_INIT;
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_ARRAY_FOREACH (item, field_at(pod, lists[i])) {
             const char *other = field_text(item, "name");
             is_valid = is_valid || (name != NULL && strcmp(name, other) == 0);

@@ -1,6 +1,7 @@
 /* The finalize subresource of a Namespace. */
 
 #include "admission/admit.h"
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
 #include "request/request.h"
@@ -23,7 +24,7 @@ static bool finalize_namespace(struct write *write)
     write->document = json_incref(write->current);
     json_t *metadata = json_object_get(write->document, "metadata");
     json_t *finalizers = field_at(write->body, "spec.finalizers");
-    for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(copied); i++) {
         json_object_del(metadata, copied[i]);
         json_object_set(metadata, copied[i],
                         json_object_get(json_object_get(write->body, "metadata"), copied[i]));

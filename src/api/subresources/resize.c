@@ -1,7 +1,8 @@
 /* The subresource pods/resize, which changes the CPU and memory of a Pod's containers. The pod's
  * node does the rest (docs/adr/0239). As in Kubernetes, other changes in the body are dropped. */
-#include "base/json_text.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -27,7 +28,7 @@ static void take_resize(json_t *pod, const json_t *wanted)
     static const char *const identity[] = {"name", "uid", "resourceVersion"};
     const json_t *metadata = json_object_get(wanted, "metadata");
     json_t *spec = json_object_get(pod, "spec");
-    for (size_t i = 0; i < sizeof(identity) / sizeof(identity[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(identity); i++)
         if (field_text(metadata, identity[i])[0] != '\0')
             take_members(json_object_get(pod, "metadata"), metadata, &identity[i], 1);
     for (size_t l = 0; l < 2; l++) {

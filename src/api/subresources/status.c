@@ -5,6 +5,7 @@
 
 #include "admission/admit.h"
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "custom/conversion.h"
@@ -26,7 +27,7 @@
 #include "write/write.h"
 
 static const char *const writable_metadata[] = {"labels", "annotations"};
-#define WRITABLE_METADATA_COUNT (sizeof(writable_metadata) / sizeof(writable_metadata[0]))
+#define WRITABLE_METADATA_COUNT ARRAY_LENGTH(writable_metadata)
 
 /* Returns the kind, with the schema of /status. */
 static struct model_kind_info status_kind(const struct write *write)

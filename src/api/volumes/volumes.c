@@ -2,6 +2,7 @@
  * (model/object/volume.h). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
@@ -92,7 +93,7 @@ static void keep_provisioner(json_t *json, const json_t *stored)
     if (!model_provisioner_is_external(json_text(json_object_get(before, names[0]))) ||
         json_object_get(field_at(json, "metadata.annotations"), names[0]) != NULL)
         return;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (json_object_get(before, names[i]) != NULL)
             model_annotate(json, names[i], json_incref(json_object_get(before, names[i])));
 }

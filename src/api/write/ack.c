@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "write.h"
 
 /* By default, a write waits up to this long to become visible on all live nodes, so that the
@@ -29,7 +30,7 @@ bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *re
         return true;
     }
     *ret_timeout_ms = (uint32_t)timeout_s * 1000;
-    for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(levels); i++)
         if (strcmp(level, levels[i]) == 0) {
             *ret_ack = (enum core_ack)i;
             return true;

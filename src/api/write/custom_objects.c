@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admission/port_conflicts.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "custom/custom.h"
 #include "floating/floating.h"
@@ -77,7 +78,7 @@ int custom_load(struct api_request *request, const struct resource_path *path, j
 static bool differs_outside_metadata(json_t *a, json_t *b)
 {
     json_t *parts[] = {json_copy(a), json_copy(b)};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         json_object_del(parts[i], "metadata");
         json_object_del(parts[i], "shoal");
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "write.h"
@@ -16,7 +17,7 @@ static bool find_directive(const struct api_request *request, enum model_unknown
 {
     const char *given = request_query(request, "fieldValidation");
     *ret_directive = MODEL_UNKNOWN_WARNED;
-    for (size_t i = 0; given != NULL && i < sizeof(directives) / sizeof(directives[0]); i++)
+    for (size_t i = 0; given != NULL && i < ARRAY_LENGTH(directives); i++)
         if (strcmp(given, directives[i]) == 0) {
             *ret_directive = (enum model_unknown)i;
             return true;

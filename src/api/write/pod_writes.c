@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admission/admit.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "kinds/kinds.h"
@@ -228,7 +229,7 @@ static bool bind_pod(struct write *write)
         return false;
     json_t *pod = write->document;
     json_object_set(json_object_get(pod, "spec"), "nodeName", field_at(write->body, "target.name"));
-    for (size_t i = 0; i < sizeof(preconditions) / sizeof(preconditions[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(preconditions); i++) {
         json_t *value = json_object_get(json_object_get(write->body, "metadata"), preconditions[i]);
         if (json_string_length(value) > 0)
             json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
@@ -87,7 +88,7 @@ bool safe_mode_excludes(struct api_request *request)
         return false;
     if (route == NULL)
         return request->url.resource != NULL && request->url.subresource[0] != '\0';
-    for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(served); i++)
         if (string_has_prefix(route->path, served[i]))
             return false;
     /* Safe mode still serves health checks and discovery. */

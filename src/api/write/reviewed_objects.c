@@ -4,6 +4,7 @@
 #include "admission/admit.h"
 #include "admission/default_forms.h"
 #include "admission/defaults.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "field_validation.h"
 #include "kinds/kinds.h"
@@ -109,7 +110,7 @@ static bool record_managers(struct write *write, const json_t *decoded)
     const struct resource_path *path = &write->path;
     struct model_object object = {.canonical = NULL};
     json_auto_t *body = model_json_copy(decoded);
-    for (size_t i = 0; i < sizeof(server_fields) / sizeof(server_fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(server_fields); i++)
         copy_metadata(NULL, server_fields[i], body);
     if (!path->kind->is_custom || status_is_writable(path->kind))
         json_object_del(body, "status");
@@ -151,7 +152,7 @@ static void show_addresses(const struct write *write, const json_t *old, json_t 
         write->config != NULL &&
         json_equal(field_at(old, "spec.type"), json_object_get(spec, "type")) &&
         json_equal(field_at(old, "spec.clusterIP"), json_object_get(spec, "clusterIP"));
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         json_t *value = json_object_get(json_object_get(write->document, "spec"), names[i]);
         if (value == NULL && inherits)
             value = json_object_get(json_object_get(old, "spec"), names[i]);
@@ -179,7 +180,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
             pod_defaults_add(api, path->namespace_name, json_object_get(shown, "spec"));
         present_implied(path->kind, shown);
     }
-    for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(from_old); i++)
         copy_metadata(old, from_old[i], shown);
     copy_metadata(field_text(write->document, "metadata.resourceVersion")[0] != '\0' || old == NULL
                       ? write->document
@@ -305,7 +306,7 @@ static json_t *show_result(struct write *write)
     if (path->kind->scalable && !path->kind->is_custom)
         show_written_replicas(before, core_request->body, shown);
     computed_fields_add(api, path, shown);
-    for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(from_old); i++)
         copy_metadata(old, from_old[i], shown);
     if (old != NULL) {
         copy_metadata(old, "uid", shown);

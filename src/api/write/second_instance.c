@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 
@@ -48,7 +49,7 @@ static bool is_interpreter(const char *word)
 {
     static const char *const names[] = {"sh",   "ash",  "bash", "python", "python3",
                                         "java", "node", "perl", "php",    "ruby"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (have_same_short_name(word, names[i]))
             return true;
     return false;

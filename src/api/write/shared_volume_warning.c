@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/decode/pod.h"
@@ -78,7 +79,7 @@ static bool is_host_data(const struct model_volume *volume)
 {
     static const char *const trees[] = {"/dev",     "/proc",    "/sys", "/run",
                                         "/var/run", "/var/log", "/etc"};
-    for (size_t i = 0; i < sizeof(trees) / sizeof(trees[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(trees); i++) {
         size_t length = strlen(trees[i]);
         if (strncmp(volume->host_path, trees[i], length) == 0 &&
             (volume->host_path[length] == '/' || volume->host_path[length] == '\0'))

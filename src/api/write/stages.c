@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -64,7 +65,7 @@ void write_set_body(struct write *write, const json_t *json)
 static void drop_documents(struct write *write)
 {
     json_t **const values[] = DOCUMENTS_OF(write);
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(values); i++)
         (void)write_keep(values[i], NULL);
 }
 
@@ -72,7 +73,7 @@ static size_t held_bytes(struct write *write)
 {
     json_t **const values[] = DOCUMENTS_OF(write);
     size_t size_bytes = request_json_bytes(write->answers);
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(values); i++) {
         size_t first = 0;
         while (*values[first] != *values[i])
             first++;

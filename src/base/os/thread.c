@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 
 int thread_start(pthread_t *ret_thread, size_t stack_bytes, void *(*run)(void *context),
@@ -12,7 +13,7 @@ int thread_start(pthread_t *ret_thread, size_t stack_bytes, void *(*run)(void *c
     pthread_attr_t attributes;
     sigset_t blocked, before;
     sigfillset(&blocked);
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(faults); i++)
         sigdelset(&blocked, faults[i]);
     ASSERT(pthread_attr_init(&attributes) == 0);
     ASSERT(stack_bytes == 0 || pthread_attr_setstacksize(&attributes, stack_bytes) == 0);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "client/resource.h"
@@ -38,7 +39,7 @@ static void read_environment(const struct cli *cli, json_t *settings)
                                                {"AWS_SECRET_ACCESS_KEY", "secretAccessKey"},
                                                {"AWS_SESSION_TOKEN", "sessionToken"},
                                                {"AWS_DEFAULT_REGION", "region"}};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(variables); i++) {
         const char *value = cli->io.environment(variables[i][0]);
         json_object_set_new(settings, variables[i][1], json_string(value != NULL ? value : ""));
     }

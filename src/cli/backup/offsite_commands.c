@@ -1,6 +1,7 @@
 /* shoal backup configure, disable, status, run, verify and list. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "client/resource.h"
@@ -119,7 +120,7 @@ static const char *problem_of(const json_t *item)
     static const char *const fields[] = {"error", "damage", "warning"};
     if (!field_true(item, "nodeIsUp"))
         return "its node is down";
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         if (field_text(item, fields[i])[0] != '\0')
             return field_text(item, fields[i]);
     return "";

@@ -1,4 +1,5 @@
 /* shoal restore: restores selected objects from a backup into the running cluster. */
+#include "base/array.h"
 #include "base/ascii.h"
 #include "offsite.h"
 
@@ -63,7 +64,7 @@ static const char *check_offsite_options(const struct cli_arguments *arguments, 
                            string_has_prefix(cli_operand(arguments, 0), "pvc/") &&
                            !cli_flag(arguments, "all-namespaces", false);
     if (cli_value(arguments, "backup") == NULL) {
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
             if (cli_value(arguments, names[i]) != NULL)
                 return "the options for off-site backups require --backup ID or --backup latest";
         return cli_operands_count(arguments) == 0 ? "specify a backup file, or --backup latest"

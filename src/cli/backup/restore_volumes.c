@@ -2,6 +2,7 @@
  * it from getting an empty volume. A node then restores the data, and the PVC adopts it. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "client/patch.h"
@@ -78,7 +79,7 @@ static void make_adopting(const struct volume_restore *restore, json_t *pvc)
     static const char *const sources[] = {"dataSource", "dataSourceRef", "selector", "volumeName"};
     json_t *metadata = json_object_get(pvc, "metadata");
     json_auto_t *patch = adopting_patch(restore);
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sources); i++)
         json_object_del(json_object_get(pvc, "spec"), sources[i]);
     json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_RESTORE);
     json_object_update_recursive(pvc, patch);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -477,7 +478,7 @@ static enum error_code code_of(int status, const char *reason)
     };
     if (status == 409 && strcmp(reason, "AlreadyExists") == 0)
         return ERROR_EXISTS;
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++)
         if (table[i].status == status)
             return table[i].code;
     return ERROR_INTERNAL;

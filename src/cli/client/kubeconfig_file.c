@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
@@ -21,7 +22,7 @@
 #define ID_EXTENSION   "shoal.dev/cluster"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
-#define LISTS_COUNT (sizeof(lists) / sizeof(lists[0]))
+#define LISTS_COUNT ARRAY_LENGTH(lists)
 
 /* Returns the part `part` of the first entry with this name, or NULL. */
 static json_t *find(const json_t *config, const char *list, const char *name, const char *part)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "catalog.h"
 #include "model/encoding/json_field.h"
@@ -24,7 +25,7 @@ static bool is_manifest_name(const char *name)
 {
     static const char *const ends[] = {".yaml", ".yml", ".json"};
     size_t length = strlen(name);
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(ends); i++)
         if (length > strlen(ends[i]) && strcmp(name + length - strlen(ends[i]), ends[i]) == 0)
             return name[0] != '.';
     return false;

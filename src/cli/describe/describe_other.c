@@ -1,4 +1,5 @@
 /* shoal describe for workloads, nodes, namespaces, Secrets and all remaining kinds. */
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -270,7 +271,7 @@ int describe_plain(const struct describe *describe, const json_t *object, struct
     static const char *const reported[] = {"apiVersion", "kind", "metadata"};
     json_auto_t *rest = json_deep_copy(object);
     describe_metadata(describe, object);
-    for (size_t i = 0; i < sizeof(reported) / sizeof(reported[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(reported); i++)
         json_object_del(rest, reported[i]);
     fputc('\n', describe->cli->io.out);
     return json_object_size(rest) > 0 ? output_document(describe->cli, rest, true, error) : 0;

@@ -1,6 +1,7 @@
 /* shoal describe pod: container states and conditions. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "describe.h"
 #include "model/encoding/json_field.h"
@@ -14,7 +15,7 @@ static void container_state(const struct describe *describe, const char *name, c
     } kinds[] = {{"running", "Running"}, {"waiting", "Waiting"}, {"terminated", "Terminated"}};
     struct describe deeper = *describe;
     deeper.depth++;
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
         const json_t *details = field_at(state, kinds[i].key);
         if (details == NULL)
             continue;

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "build_inputs.h"
 #include "dockerfile/dockerfile.h"
@@ -77,7 +78,7 @@ static void add_proxies(const struct cli *cli, bool host_network, json_t *argume
     static const char *const names[] = {MODEL_BUILD_PROXY_VARIABLES};
     json_auto_t *proxies = json_object();
     bool is_reachable = false;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const char *value = cli->io.environment(names[i]);
         bool is_list = strcasecmp(names[i], "no_proxy") == 0;
         if (value == NULL || value[0] == '\0' ||

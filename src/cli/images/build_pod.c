@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "client/resource.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
@@ -26,7 +27,7 @@ static json_t *resources_of(const struct own_pod *pod, const struct build_reques
                         "memory", "4Gi", "ephemeral-storage", "64Gi");
     const char *const given[][2] = {
         {"cpu", request->cpus}, {"memory", request->memory}, {"ephemeral-storage", request->disk}};
-    for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(given); i++)
         if (given[i][1] != NULL)
             json_object_set_new(json_object_get(resources, "limits"), given[i][0],
                                 json_string(given[i][1]));

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <uv.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "http1/forward.h"
@@ -20,7 +21,7 @@ int callback_listen(struct buf *uri, struct error *error)
 {
     /* Many providers need the exact port. These are kubelogin's, so one client serves both. */
     static const uint16_t ports[] = {8000, 18000};
-    for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(ports); i++) {
         const struct sockaddr_in address = {.sin_family = AF_INET,
                                             .sin_port = htons(ports[i]),
                                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -168,7 +169,7 @@ static int open_token_cache(const struct token_client *client, struct buf *path,
     if (home == NULL || home[0] == '\0')
         return error_set(error, ERROR_INVALID, "$HOME is not set, so a login cannot be saved");
     buf_append_text(path, home);
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(directories); i++) {
         buf_append_text(path, directories[i]);
         (void)mkdir(buf_text(path), 0700);
     }

@@ -1,6 +1,7 @@
 /* shoal access provider: shows, sets or removes the cluster's identity provider. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "client/client.h"
@@ -30,7 +31,7 @@ static int read_provider_options(const struct cli_arguments *arguments, json_t *
     const char *ca_file = cli_value(arguments, "ca-file");
     buf_auto_t pem = BUF_INIT, bundle = BUF_INIT;
     json_auto_t *required = json_object();
-    for (size_t i = 0; i < sizeof(provider_fields) / sizeof(provider_fields[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(provider_fields); i++) {
         const char *value = cli_value(arguments, provider_fields[i].option);
         if (value != NULL &&
             json_object_set_new(settings, provider_fields[i].field, json_string(value)) < 0)

@@ -1,4 +1,5 @@
 /* shoal api-resources: lists the supported resource types. */
+#include "base/array.h"
 #include "cli_internal.h"
 #include "model/kind.h"
 #include "output/table.h"
@@ -12,7 +13,7 @@ static int run_api_resources(struct cli *cli, const struct cli_arguments *argume
 {
     static const char *const headers[] = {"Name", "Shortnames", "APIVersion", "Namespaced", "Kind"};
     table_auto_t table = TABLE_INIT;
-    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(headers); i++)
         table_column(&table, headers[i]);
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);

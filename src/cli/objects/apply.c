@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "apply.h"
+#include "base/array.h"
 #include "client/ack.h"
 #include "client/catalog.h"
 #include "client/resource.h"
@@ -97,7 +98,7 @@ void apply_strip(json_t *object)
     json_t *annotations = json_object_get(metadata, "annotations");
     json_object_del(object, "status");
     json_object_del(object, "shoal"); /* The computed state of a Lease. */
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
         json_object_del(metadata, own[i]);
     json_object_del(annotations, LAST_APPLIED);
     if (json_object_size(annotations) == 0)

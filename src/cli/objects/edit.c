@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/yaml_writer.h"
@@ -62,7 +63,7 @@ static int run_editor(const struct edit *edit, struct error *error)
     const char *editor = NULL;
     buf_auto_t command = BUF_INIT;
     int status = 0;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && editor == NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names) && editor == NULL; i++) {
         editor = edit->cli->io.environment(names[i]);
         editor = editor != NULL && editor[0] != '\0' ? editor : NULL;
     }

@@ -1,8 +1,9 @@
 /* shoal scale, patch, label, annotate and set image: commands that patch objects. */
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "cli_internal.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
@@ -195,7 +196,7 @@ static int change_image(const json_t *pod_spec, const char *change, json_t *patc
     size_t name_bytes = strcspn(change, "=");
     bool all = strncmp(change, "*=", 2) == 0, found = false;
     buf_auto_t names = BUF_INIT;
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[i])) {
             const char *name = field_text(container, "name");
             buf_printf(&names, "%s%s", names.size_bytes > 0 ? ", " : "", name);

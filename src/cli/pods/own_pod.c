@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "client/resource.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -37,7 +38,7 @@ bool own_pod_is_fatal(const char *status)
     static const char *const reasons[] = {
         "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
         "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"};
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(reasons); i++)
         if (strcmp(status, reasons[i]) == 0)
             return true;
     return false;

@@ -1,6 +1,7 @@
 /* shoal down: removes a Compose project from the cluster. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
@@ -63,7 +64,7 @@ static bool is_of_project(const json_t *object, const json_t *objects)
 static int find_users(const struct project *project, const json_t *objects, json_t *users,
                       struct error *error)
 {
-    for (size_t i = 0; i < sizeof(user_kinds) / sizeof(user_kinds[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(user_kinds); i++) {
         const struct model_kind_info *kind = model_kind_info(user_kinds[i]);
         json_auto_t *items = NULL;
         if (resource_list(project->client, kind, project->namespace_name, &items, error) < 0)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -186,7 +187,7 @@ static int drop_used(const struct project *project, json_t *unused, struct error
         MODEL_KIND_POD,
         MODEL_KIND_INGRESS,
     };
-    for (size_t i = 0; i < sizeof(users) / sizeof(users[0]) && json_object_size(unused) > 0; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(users) && json_object_size(unused) > 0; i++) {
         json_auto_t *items = NULL;
         if (resource_list(project->client, model_kind_info(users[i]), project->namespace_name,
                           &items, error) < 0)

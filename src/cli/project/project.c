@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "compose/groups.h"
@@ -114,7 +115,7 @@ bool project_has_only_own_kinds(const json_t *manifests)
 {
     size_t own_count = 0;
     JSON_ARRAY_FOREACH (manifest, manifests)
-        for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++)
+        for (size_t k = 0; k < ARRAY_LENGTH(kinds); k++)
             own_count += project_kind(manifest) == model_kind_info(kinds[k]);
     return own_count == json_array_size(manifests);
 }
@@ -148,7 +149,7 @@ static int list_kinds(const struct project *project, bool only_configs, json_t *
                       struct error *error)
 {
     *ret_objects = json_array();
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
         const struct model_kind_info *kind = model_kind_info(kinds[i]);
         if ((kind->holds_data || !only_configs) &&
             project_list_kind(project, kind, *ret_objects, error) < 0)

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -41,7 +42,7 @@ static void each_reference(const struct up *up, reference_visitor *visit, void *
         const json_t *container = json_array_get(field_at(pod, "containers"), 0);
         if (up->services[i].stage == UP_SKIPPED)
             continue;
-        for (size_t k = 0; k < sizeof(references) / sizeof(references[0]); k++) {
+        for (size_t k = 0; k < ARRAY_LENGTH(references); k++) {
             const struct reference *place = &references[k];
             const json_t *items =
                 place->is_variable ? field_at(container, "env") : field_at(pod, "volumes");

@@ -1,6 +1,7 @@
 /* Prints the addresses at which a project is reachable from outside the cluster, once they work. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
@@ -28,7 +29,7 @@ static const char *scheme_of(const struct compose_endpoint *endpoint)
         return endpoint->https ? "https" : "http";
     if (endpoint->udp)
         return "udp";
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(others); i++)
         if (endpoint->container_port == others[i])
             return "tcp";
     return endpoint->container_port == 443 || endpoint->container_port == 8443 ? "https" : "http";

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -40,7 +41,7 @@ static const struct host_system *find_system(const char *name)
 {
     static const struct host_system systems[] = {{"Linux x86_64", "amd64", 62},
                                                  {"Linux aarch64", "arm64", 183}};
-    for (size_t i = 0; i < sizeof(systems) / sizeof(systems[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(systems); i++)
         if (strcmp(name, systems[i].name) == 0)
             return &systems[i];
     return NULL;

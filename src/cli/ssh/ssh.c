@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "arguments.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -126,7 +127,7 @@ static int spawn_ssh(const struct ssh *ssh, const char *mode, const char *comman
         words[count++] = "-o";
         words[count++] = cli_value_at(ssh->arguments, "ssh-option", i);
     }
-    ASSERT(count + sizeof(rest) / sizeof(rest[0]) < SSH_WORDS_MAX);
+    ASSERT(count + ARRAY_LENGTH(rest) < SSH_WORDS_MAX);
     memcpy(&words[count], rest, sizeof(rest));
     return spawn(ssh, words, input, out, error);
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "client/client.h"
@@ -115,7 +116,7 @@ static void add_columns(struct table *table, bool wide)
 {
     static const char *const more[] = {"GENERATION", "RECORD", "AGREED", "SOFTWARE"};
     TABLE_COLUMNS(table, "NAME", "ID", "ADDRESS", "STATE", "FOR", "INCARNATION", "RTT", "HEARD");
-    for (size_t i = 0; wide && i < sizeof(more) / sizeof(more[0]); i++)
+    for (size_t i = 0; wide && i < ARRAY_LENGTH(more); i++)
         table_column(table, more[i]);
     table_column(table, "ACCUSERS");
 }

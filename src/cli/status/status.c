@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -48,7 +49,7 @@ static enum tone tone_of(const char *state)
 static void add_amounts(const json_t *node, struct table *table)
 {
     static const char *const resources[] = {"cpu", "memory", "pods"};
-    for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(resources); i++) {
         char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
         uint64_t percent = 0;
         const char *used = field_text(field_at(node, "status.shoal.allocated"), resources[i]);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/units/timestamp.h"
@@ -121,7 +122,7 @@ int top_history_print(struct cli *cli, const json_t *points, bool headers)
     TEXT_FORMAT(last, "LAST %s", duration_format(length_s * 1000, duration));
     const char *const titles[] = {"RESOURCE", "MIN", "MEAN", "MAX", last};
     table.headers_plain = true;
-    for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(titles); i++)
         table_column(&table, titles[i]);
     if (is_coarse(points))
         table_column(&table, "MAX AT");

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "cli_internal.h"
@@ -112,7 +113,7 @@ static int bind_claim(struct adoption *adoption, struct error *error)
     buf_auto_t path = BUF_INIT;
     json_auto_t *response = NULL;
     buf_append_text(&path, "/shoal/v1/volumes/adopt");
-    for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parameters); i++) {
         buf_printf(&path, "%c%s=", i == 0 ? '?' : '&', parameters[i][0]);
         percent_escape(&path, parameters[i][1]);
     }

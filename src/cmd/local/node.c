@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "installation.h"
 #include "local.h"
@@ -81,7 +82,7 @@ static int mount_disk(const char *name, struct error *error)
 {
     static const char *const directories[] = {"log", "lib"}; /* The last one hides the sources. */
     mkdir(local_format(LOCAL_DATA_DIR "/%s", name).text, 0700);
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(directories); i++) {
         const struct local_string source =
             local_format(LOCAL_DATA_DIR "/%s/%s", name, directories[i]);
         const struct local_string target = local_format("/var/%s", directories[i]);
@@ -111,7 +112,7 @@ static _Noreturn void exec_agent(const struct local *local, int node)
         if (other != node)
             buf_printf(&line, "%s,", local_format_ip(local_node_ip(local, other)).text);
     char *words[16] = {NULL}, *rest = (char *)line.data;
-    while (rest != NULL && count + 1 < sizeof(words) / sizeof(words[0]))
+    while (rest != NULL && count + 1 < ARRAY_LENGTH(words))
         words[count++] = strsep(&rest, " ");
     execv(LOCAL_PROGRAM, words);
     perror("cannot run the agent");

@@ -1,6 +1,7 @@
 /* The stored settings of the local cluster, and the names and addresses that follow from them. */
 #include <errno.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
@@ -55,7 +56,7 @@ uint32_t local_choose_network(bool (*is_routed)(const struct address *subnet, ui
     /* A VPN may route all private ranges. The last one is reserved for benchmarks (RFC 2544). */
     static const uint32_t candidates[][2] = {{10, 213}, {10, 214}, {10, 57},
                                              {172, 29}, {172, 28}, {198, 19}};
-    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(candidates); i++) {
         const uint32_t network = candidates[i][0] << 24 | candidates[i][1] << 16;
         const struct address subnet = local_address(network, 0);
         if (!is_routed(&subnet, 16))

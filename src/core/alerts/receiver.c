@@ -2,13 +2,14 @@
 #include <string.h>
 
 #include "alerts_internal.h"
+#include "base/array.h"
 
 bool alerts_format_find(const char *name, enum alerts_format *ret_format)
 {
     static const char *const names[] = {[ALERTS_GENERIC] = "generic",
                                         [ALERTS_SLACK] = "slack",
                                         [ALERTS_ALERTMANAGER] = "alertmanager"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (strcmp(names[i], name) == 0) {
             *ret_format = (enum alerts_format)i;
             return true;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
@@ -100,7 +101,7 @@ static void put_class(const struct gateway_status_input *input, json_t *status)
     const struct conditions conditions = conditions_of(input, input->old, status);
     json_t *list = json_array();
     put_outcome(&conditions, "Accepted", input->report->accepted);
-    for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(features); i++)
         json_array_append_new(list, json_pack("{s:s}", "name", features[i]));
     json_object_set_new(status, "supportedFeatures", list);
 }
@@ -109,7 +110,7 @@ static json_t *supported_kinds(const struct model_gateway_listener *listener)
 {
     static const enum model_gateway_kind kinds[] = {MODEL_HTTP_ROUTE, MODEL_GRPC_ROUTE};
     json_t *list = json_array();
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++)
         if (listener->takes[kinds[i]])
             json_array_append_new(list, json_pack("{s:s, s:s}", "group", MODEL_GATEWAY_GROUP,
                                                   "kind", model_gateway_kinds[kinds[i]].info.name));

@@ -1,6 +1,7 @@
 /* Builds an operation's result and error message for the requester. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "register_internal.h"
@@ -11,7 +12,7 @@ const char *register_outcome_name(enum register_outcome outcome)
 {
     static const char *const names[] = {"done",        "conflict", "unknown",
                                         "unavailable", "limit",    "invalid"};
-    ASSERT((size_t)outcome < sizeof(names) / sizeof(names[0]));
+    ASSERT((size_t)outcome < ARRAY_LENGTH(names));
     return names[outcome];
 }
 

@@ -1,6 +1,7 @@
 /* Tracks changed objects and workloads, and processes them in small steps. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -14,7 +15,7 @@
 /* The kinds, other than workloads, that affect Services and NetworkPolicies. */
 static const enum model_kind kinds[] = {MODEL_KIND_SERVICE, MODEL_KIND_ENDPOINTS,
                                         MODEL_KIND_ENDPOINTSLICE, MODEL_KIND_NETWORKPOLICY};
-#define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+#define KINDS_COUNT ARRAY_LENGTH(kinds)
 
 /* The role that objects of a kind play in the Service table. */
 enum input {

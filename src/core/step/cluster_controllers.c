@@ -2,6 +2,7 @@
 #include "cluster_controllers.h"
 #include "acme/controller.h"
 #include "alerts/controller.h"
+#include "base/array.h"
 #include "cluster/cluster.h"
 #include "controllers.h"
 #include "gateway/controller.h"
@@ -29,7 +30,7 @@ boot_ms_t cluster_controllers_deadline(const struct core *core)
     const boot_ms_t deadlines[] = {alerts_deadline(core->alerts), acme_deadline(core->certificates),
                                    gateways_deadline(core->gateways), core->reallocate_boot_ms};
     boot_ms_t first_boot_ms = BOOT_MS_NEVER;
-    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]) && !core->config.safe_mode; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(deadlines) && !core->config.safe_mode; i++)
         first_boot_ms = deadlines[i] < first_boot_ms ? deadlines[i] : first_boot_ms;
     return first_boot_ms;
 }

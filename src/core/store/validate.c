@@ -1,6 +1,7 @@
 /* Checks the store's invariants by recomputing its counts, indexes and digest. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "objects/entries.h"
 #include "objects/serials.h"
@@ -208,9 +209,9 @@ static void check_indexes(const struct store *store, const struct recount *recou
                                      &store->tombstones};
     const struct index *records[] = {&store->records_by_node, &store->records_by_hash,
                                      &store->assignments_by_slot, &store->declines_by_slot};
-    for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(entries); i++)
         index_validate(entries[i], entry_item);
-    for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(records); i++)
         index_validate(records[i], record_item);
     index_validate(&store->nodes_by_hash, node_item);
     ASSERT(store->entries_by_key.count == store->entries.used_count);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/integer.h"
 #include "wire.h"
@@ -205,7 +206,7 @@ bool dns_reader_data(const struct dns_reader *reader, const struct dns_record *r
 {
     const struct bytes packet = {reader->packet.data, record->data_at + record->data_bytes};
     size_t at = record->data_at;
-    for (size_t i = 0; i < sizeof(layouts) / sizeof(layouts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(layouts); i++) {
         if (layouts[i].type != record->type)
             continue;
         if (record->data_bytes < layouts[i].prefix_bytes)

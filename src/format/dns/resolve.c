@@ -1,6 +1,7 @@
 /* Answers queries from the zone, and recognizes the attempts of a pod's search list. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "resolve_internal.h"
 
@@ -310,7 +311,7 @@ static bool search_zone(const struct dns_zone *zone, const struct dns_domains *d
     const struct dns_name *const rest[] = {&domains->services, &domains->cluster, &root};
     struct bytes records;
     struct pod_record pod;
-    for (size_t i = 0; i < sizeof(rest) / sizeof(rest[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rest); i++)
         if (dns_name_join(wanted, dns_name_labels_count(wanted), rest[i], ret_name) &&
             dns_name_is_below(ret_name, &domains->cluster) &&
             find(zone, domains, ret_name, &pod, &records) && records.size_bytes > 0)

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -180,7 +181,7 @@ static int fail_with_code(unsigned code, struct error *error)
         [17] = "the server rejected the key (BADKEY); check its name, algorithm and permissions",
         [18] = "the server rejected the time (BADTIME); check the clocks",
     };
-    return code < sizeof(reasons) / sizeof(reasons[0]) && reasons[code] != NULL
+    return code < ARRAY_LENGTH(reasons) && reasons[code] != NULL
                ? error_set(error, ERROR_DENIED, "%s", reasons[code])
                : error_set(error, ERROR_DENIED, "the server responded with code %u", code);
 }

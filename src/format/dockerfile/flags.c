@@ -1,6 +1,7 @@
 /* Parses the flags of an instruction, such as --from=build. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "parser.h"
 
@@ -41,7 +42,7 @@ static const struct flag {
     {DOCKERFILE_RUN, "mount", FLAG_LIST},
     {DOCKERFILE_RUN, "network", FLAG_TEXT},
 };
-#define KNOWN_COUNT (sizeof(known) / sizeof(known[0]))
+#define KNOWN_COUNT ARRAY_LENGTH(known)
 
 static const struct flag *find_flag(enum dockerfile_verb verb, const char *name,
                                     struct error *error)

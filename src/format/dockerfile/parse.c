@@ -1,6 +1,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/buf.h"
 #include "parser.h"
@@ -44,7 +45,7 @@ static const struct verb {
     [DOCKERFILE_VOLUME] = {"VOLUME", FORM_WORDS, false, 1, "VOLUME PATH..."},
     [DOCKERFILE_WORKDIR] = {"WORKDIR", FORM_TEXT, false, 1, "WORKDIR PATH"},
 };
-#define VERBS_COUNT (sizeof(verbs) / sizeof(verbs[0]))
+#define VERBS_COUNT ARRAY_LENGTH(verbs)
 
 /* ---- Parsing one instruction */
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -141,7 +142,7 @@ static const struct scheme {
 
 static const struct scheme *find_scheme(const char *hash)
 {
-    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(schemes); i++)
         if (string_has_prefix(hash, schemes[i].prefix))
             return &schemes[i];
     return NULL;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "find_last.h"
@@ -29,8 +30,6 @@ static const char *const replaced[] = {"expect",
                                        "x-forwarded-proto",
                                        "x-real-ip"};
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 static bool is_one_of(struct bytes name, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -49,7 +48,7 @@ static bool is_replaced(struct bytes name, const char *hidden)
     for (size_t i = 0; i < name.size_bytes; i++)
         dashed[i] = name.data[i] == '_' || name.data[i] == '.' ? '-' : name.data[i];
     name.data = dashed;
-    return is_one_of(name, replaced, COUNT(replaced)) ||
+    return is_one_of(name, replaced, ARRAY_LENGTH(replaced)) ||
            (hidden != NULL && http1_list_has(bytes_of_string(hidden), name));
 }
 
@@ -66,8 +65,9 @@ static bool is_named_by_connection(const struct http1_head *head, struct bytes n
 bool http1_is_hop_by_hop(const struct http1_head *head, struct bytes name)
 {
     static const char *const of_requests[] = {"expect", "proxy", "proxy-authorization", "te"};
-    return is_one_of(name, dropped, COUNT(dropped)) ||
-           is_one_of(name, of_requests, COUNT(of_requests)) || is_named_by_connection(head, name);
+    return is_one_of(name, dropped, ARRAY_LENGTH(dropped)) ||
+           is_one_of(name, of_requests, ARRAY_LENGTH(of_requests)) ||
+           is_named_by_connection(head, name);
 }
 
 static bool is_withheld(const struct http1_client *client, struct bytes name)
@@ -83,7 +83,7 @@ static void put_fields(const struct http1_head *head, const struct http1_client 
 {
     for (size_t i = 0; i < head->fields_count; i++) {
         const struct http1_field *field = &head->fields[i];
-        if (is_one_of(field->name, dropped, COUNT(dropped)) ||
+        if (is_one_of(field->name, dropped, ARRAY_LENGTH(dropped)) ||
             (client != NULL && is_withheld(client, field->name)) ||
             is_named_by_connection(head, field->name))
             continue;

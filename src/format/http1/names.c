@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/array.h"
+
 static const char *const methods[] = {
     [HTTP1_DELETE] = "DELETE",   [HTTP1_GET] = "GET",     [HTTP1_HEAD] = "HEAD",
     [HTTP1_POST] = "POST",       [HTTP1_PUT] = "PUT",     [HTTP1_PATCH] = "PATCH",
@@ -53,7 +55,7 @@ static const struct {
 
 bool http1_method_find(struct bytes name, enum http1_method *ret_method)
 {
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
         if (strlen(methods[i]) == name.size_bytes &&
             memcmp(methods[i], name.data, name.size_bytes) == 0) {
             *ret_method = (enum http1_method)i;
@@ -69,7 +71,7 @@ const char *http1_method_str(enum http1_method method)
 
 const char *http1_reason(unsigned status)
 {
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(reasons); i++)
         if (reasons[i].status == status)
             return reasons[i].reason;
     return "Error";

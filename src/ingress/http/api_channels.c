@@ -4,6 +4,7 @@
 
 #include <openssl/sha.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 
 static const char *const credential_fields[] = {"authorization", "impersonate-user",
@@ -14,7 +15,7 @@ struct channel_user channel_user_of(const struct stream_owner *connection,
 {
     struct channel_user user = {.connection = connection};
     buf_auto_t text = BUF_INIT;
-    for (size_t k = 0; k < sizeof(credential_fields) / sizeof(credential_fields[0]); k++) {
+    for (size_t k = 0; k < ARRAY_LENGTH(credential_fields); k++) {
         for (size_t i = 0; i < head->fields_count; i++) {
             const struct http1_field *field = &head->fields[i];
             if (!http1_equals_nocase(field->name, credential_fields[k]))

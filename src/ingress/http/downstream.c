@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api_dispatch.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -118,7 +119,7 @@ uint32_t downstream_next_number(struct http *http)
 static bool is_idempotent(struct bytes method)
 {
     static const char *const methods[] = {"GET", "HEAD", "OPTIONS", "PUT", "DELETE"};
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
         if (http1_equals_nocase(method, methods[i]))
             return true;
     return false;

@@ -1,6 +1,7 @@
 /* HTTP/2 connections from clients: their sessions, limits and timeouts. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "h2_internal.h"
@@ -229,8 +230,7 @@ static nghttp2_session *session_new(struct h2 *h2)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, REQUESTS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, UPLOAD_WINDOW_BYTES_MIN},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP1_HEAD_BYTES_MAX}};
-    (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings,
-                                  sizeof(settings) / sizeof(settings[0]));
+    (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, ARRAY_LENGTH(settings));
     (void)nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0,
                                                 H2_CONNECTION_WINDOW_BYTES);
     return session;

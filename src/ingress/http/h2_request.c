@@ -1,6 +1,7 @@
 /* Converts an HTTP/2 request into HTTP/1.1 for downstream.c, and controls the flow of its body. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "h2_internal.h"
@@ -50,7 +51,7 @@ void h2_request_free(struct h2_request *request)
     struct buf *const all[] = {&request->method,  &request->target,  &request->host,
                                &request->cookies, &request->fields,  &request->response,
                                &request->out,     &request->trailers};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         buf_fini(all[i]);
     while (!TAILQ_EMPTY(&request->waiting))
         block_free(take_block(request));
@@ -69,7 +70,7 @@ size_t h2_request_bytes(const struct h2_request *request)
                                      &request->out,     &request->trailers};
     const struct h2_block *block;
     size_t size_bytes = sizeof(*request) + H2_STREAM_BYTES + request->response_bytes;
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         size_bytes += all[i]->capacity_bytes;
     TAILQ_FOREACH (block, &request->waiting, entry)
         size_bytes += sizeof(*block) + block->data.capacity_bytes;

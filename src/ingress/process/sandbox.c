@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "base/array.h"
 #include "os/file.h"
 
 /* The OOM killer takes this process before the shim (-999) and the agent, but long after pods. */
@@ -164,9 +165,9 @@ static int allow_outbound(scmp_filter_ctx context)
     /* No netlink, packet, vsock or abstract UNIX sockets. */
     static const scmp_datum_t families[] = {AF_INET, AF_INET6};
     int result = 0;
-    for (size_t i = 0; i < sizeof(outbound) / sizeof(outbound[0]) && result == 0; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(outbound) && result == 0; i++)
         result = seccomp_rule_add(context, SCMP_ACT_ALLOW, outbound[i], 0);
-    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]) && result == 0; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(families) && result == 0; i++)
         result = seccomp_rule_add(context, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
                                   SCMP_A0(SCMP_CMP_EQ, families[i], 0));
     return result;
@@ -177,7 +178,7 @@ static int filter_calls(const struct sandbox *sandbox, struct error *error)
     scmp_filter_ctx context = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     /* TSYNC applies the filter, and no_new_privs, to the other threads too. */
     int result = context != NULL ? seccomp_attr_set(context, SCMP_FLTATR_CTL_TSYNC, 1) : -ENOMEM;
-    for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]) && result == 0; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(calls) && result == 0; i++)
         result = seccomp_rule_add(context, SCMP_ACT_ALLOW, calls[i], 0);
     if (result == 0 && !sandbox->accepts_only)
         result = allow_outbound(context);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -89,7 +90,7 @@ void model_limitrange_complete(const json_t *range, const struct model_kind_info
 static void keep_container(const json_t *before, json_t *container)
 {
     static const char *const amounts[] = {"limits", "requests"};
-    for (size_t i = 0; i < MODEL_COUNT(amounts); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(amounts); i++) {
         JSON_OBJECT_FOREACH (resource, amount,
                              json_object_get(json_object_get(before, "resources"), amounts[i])) {
             json_t *to = part(part(container, "resources"), amounts[i]);
@@ -231,7 +232,7 @@ static void check_all(struct range_check *range_check, const json_t *subject,
                                           struct requested *ret_requested))
 {
     static const char *const bounds[] = {"max", "min", "maxLimitRequestRatio"};
-    for (size_t i = 0; i < MODEL_COUNT(bounds); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(bounds); i++) {
         JSON_OBJECT_FOREACH (resource, amount, json_object_get(range_check->item, bounds[i])) {
             struct requested requested;
             bool seen = false;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -172,7 +173,7 @@ static void check_security(struct walk *walk, const json_t *security, const stru
         const char *key;
         enum rule rule;
     } kinds[] = {{"seccompProfile", RULE_SECCOMP}, {"appArmorProfile", RULE_APP_ARMOR}};
-    for (size_t i = 0; i < MODEL_COUNT(kinds); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
         const char *type = model_json_text(json_object_get(security, kinds[i].key), "type");
         if (type != NULL && !string_in_list(type, profiles))
             violate(walk, kinds[i].rule,
@@ -235,7 +236,7 @@ static void check_hosts(struct walk *walk, const json_t *handlers, const char *h
 {
     static const char *const actions[] = {"httpGet", "tcpSocket"};
     const struct model_path *at = MODEL_PATH_KEY(path, handler);
-    for (size_t i = 0; i < MODEL_COUNT(actions); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(actions); i++) {
         const json_t *action = json_object_get(json_object_get(handlers, handler), actions[i]);
         const char *host = model_json_text(action, "host");
         if (host != NULL && host[0] != '\0')
@@ -279,9 +280,9 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
     forbid_true(walk, RULE_PRIVILEGED, security, "privileged", at);
     check_capabilities(walk, security, at);
     check_ports(walk, container, path);
-    for (size_t i = 0; i < MODEL_COUNT(probes); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(probes); i++)
         check_hosts(walk, container, probes[i], path);
-    for (size_t i = 0; i < MODEL_COUNT(hooks); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(hooks); i++)
         check_hosts(walk, json_object_get(container, "lifecycle"), hooks[i],
                     MODEL_PATH_KEY(path, "lifecycle"));
     if (proc != NULL && strcmp(proc, "Default") != 0)
@@ -383,7 +384,7 @@ static void check_pod(struct walk *walk, const json_t *pod, const struct model_p
     check_user(walk, security, at);
     check_annotations(walk, pod, spec_path->parent);
     check_volumes(walk, spec, spec_path);
-    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(lists); l++) {
         const json_t *list = json_object_get(spec, lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++)
             check_container(walk, security, json_array_get(list, i),
@@ -442,7 +443,7 @@ model_privileges_t model_pod_privileges(const json_t *pod)
                         {RULE_PRIVILEGED, RULE_SECCOMP}};
     struct walk walk = {.checker = NULL};
     check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
-    for (size_t i = 0; i < MODEL_COUNT(implications); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(implications); i++)
         if ((walk.privileges >> implications[i].requested & 1) != 0)
             walk.privileges |= (model_privileges_t)1 << implications[i].implied;
     return walk.privileges;

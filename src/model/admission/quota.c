@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "decode/template_tree.h"
 #include "model/encoding/json_field.h"
@@ -24,7 +25,7 @@ static const char *container_resource(const char *resource, const char **ret_lis
     bool request = strncmp(resource, "requests.", 9) == 0;
     const char *name = resource + (limit ? 7 : request ? 9 : 0);
     *ret_list = limit ? "limits" : "requests";
-    for (size_t i = 0; i < MODEL_COUNT(plain); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(plain); i++)
         if (strcmp(name, plain[i]) == 0)
             return name;
     if (!limit && model_huge_page_bytes(name) != 0)
@@ -48,7 +49,7 @@ const char *model_quota_definition(const char *resource)
 bool model_quota_counts(const char *resource)
 {
     const char *list = NULL;
-    for (size_t i = 0; i < MODEL_COUNT(counted); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(counted); i++)
         if (strcmp(resource, counted[i]) == 0)
             return true;
     if (strncmp(resource, "count/", 6) == 0)
@@ -229,7 +230,7 @@ static json_t *mentioned_resources(const json_t *pod_spec)
     json_object_update(names, json_object_get(pod_spec, "overhead"));
     json_object_update(names, field_at(pod_spec, "resources.requests"));
     json_object_update(names, field_at(pod_spec, "resources.limits"));
-    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(lists); l++) {
         JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[l])) {
             const json_t *resources = json_object_get(container, "resources");
             json_object_update(names, json_object_get(resources, "requests"));

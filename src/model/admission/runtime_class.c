@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "model/encoding/json_field.h"
@@ -60,7 +61,7 @@ int model_runtime_class_check_handler(const json_t *class, struct error *error)
     static const char *const handlers[] = {"shoal",  "runc",       "crun",
                                            "nvidia", "nvidia-cdi", "nvidia-legacy"};
     const char *handler = field_text(class, "handler");
-    for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(handlers); i++)
         if (strcmp(handler, handlers[i]) == 0)
             return 0;
     return error_set(error, ERROR_UNSUPPORTED,

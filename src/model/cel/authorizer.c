@@ -1,5 +1,6 @@
 /* Kubernetes' library for authorization checks. A chain of calls collects the attributes of a
  * SubjectAccessReview, and check() passes it to the caller's authorizer. */
+#include "base/array.h"
 #include "library.h"
 #include "model/encoding/json_field.h"
 #include "validation/formats.h"
@@ -31,7 +32,7 @@ struct cel_value cel_bind_authorizer(struct cel_meter *meter, const struct cel_v
     struct cel_access *access = CEL_NEW(meter, struct cel_access);
     access->authorizer = variable->authorizer;
     access->user_info = json_object_get(request, "userInfo");
-    for (size_t i = 0; i < CEL_COUNT(fields) && has_resource; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields) && has_resource; i++)
         access->parts[i] = field_text(request, fields[i]);
     return (struct cel_value){.kind = has_resource ? CEL_RESOURCE_CHECK : CEL_AUTHORIZER,
                               .access = access};
@@ -127,4 +128,4 @@ static const struct cel_overload overloads[] = {
     {"error", ".decision -> string", read_decision, .variant = TEXT},
     {"reason", ".decision -> string", read_decision, .variant = TEXT},
 };
-const struct cel_library cel_authorizers = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_authorizers = {overloads, ARRAY_LENGTH(overloads)};

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/utf8.h"
 #include "library.h"
@@ -171,4 +172,4 @@ static const struct cel_overload overloads[] = {
     {"uint", "E -> uint", to_uint, .each = CEL_NUMBERS},
     {"uint", "string -> uint", parse_number, .variant = CEL_UINT},
 };
-const struct cel_library cel_conversions = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_conversions = {overloads, ARRAY_LENGTH(overloads)};

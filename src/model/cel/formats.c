@@ -1,4 +1,5 @@
 /* Kubernetes' format library, with the messages of apimachinery's validation package. */
+#include "base/array.h"
 #include "base/base64.h"
 #include "library.h"
 
@@ -185,4 +186,4 @@ static const struct cel_overload overloads[] = {
     {"format.named", "string -> optional(format)", named},
     {"validate", ".format string -> optional(list(string))", validate, CEL_COST_OWN},
 };
-const struct cel_library cel_formats = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_formats = {overloads, ARRAY_LENGTH(overloads)};

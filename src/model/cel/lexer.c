@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/utf8.h"
 #include "syntax.h"
@@ -125,7 +126,7 @@ static const char *scan_symbol(struct cel_compiler *compiler, struct cel_token *
 {
     static const char *const pairs[] = {"==", "!=", "<=", ">=", "&&", "||"};
     token->kind = CEL_TOKEN_SYMBOL;
-    for (size_t i = 0; i < CEL_COUNT(pairs); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(pairs); i++)
         if (string_has_prefix(at, pairs[i]))
             return at + 2;
     if (strchr("()[]{}.,?:+-*/%!<>", *at) != NULL)

@@ -1,4 +1,5 @@
 /* Concatenation, Kubernetes' list library, and cel-go's sets. */
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "library.h"
@@ -178,4 +179,4 @@ static const struct cel_overload overloads[] = {
     {"sets.equivalent", "list(A) list(A) -> bool", sets_contain, CEL_COST_PAIRS, 2},
     {"sets.intersects", "list(A) list(A) -> bool", sets_intersect, CEL_COST_PAIRS, 1},
 };
-const struct cel_library cel_lists = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_lists = {overloads, ARRAY_LENGTH(overloads)};

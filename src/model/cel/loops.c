@@ -1,4 +1,5 @@
 /* Runs the macros that iterate. The costs are those of the folds that cel-go expands them to. */
+#include "base/array.h"
 #include "syntax.h"
 
 /* The cost of `result + [element]` or `cel.@mapInsert(result, ...)`, without the list. */
@@ -134,7 +135,7 @@ static struct cel_value not_iterable(struct cel_meter *meter, enum cel_kind kind
 {
     static const char *const names[] = {"Null",   "Bool",  "Int",      "Uint",     "Double",
                                         "String", "Bytes", "Duration", "Timestamp"};
-    const bool is_scalar = kind < CEL_COUNT(names);
+    const bool is_scalar = kind < ARRAY_LENGTH(names);
     return cel_printf(meter, CEL_ERROR, "got '%s%s', expected iterable type",
                       is_scalar ? "types." : "", is_scalar ? names[kind] : cel_kind_name(kind));
 }

@@ -1,5 +1,6 @@
 /* Recognizes the calls that are macros. cel-go expands most of them into a general fold. Here each
  * is a kind of loop, which loops.c runs at the cost of that expansion. */
+#include "base/array.h"
 #include "syntax.h"
 
 static const struct cel_macro macros[] = {
@@ -55,7 +56,7 @@ void cel_expand_macro(struct cel_compiler *compiler, struct cel_node *call)
 {
     if (!call->has_receiver && call->count == 1 && strcmp(call->name, "has") == 0)
         expand_has(compiler, call);
-    for (size_t i = 0; i < CEL_COUNT(macros) && call->has_receiver; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(macros) && call->has_receiver; i++)
         if (strcmp(call->name, macros[i].name) == 0 &&
             call->count == 2u + macros[i].variables_count + macros[i].has_filter)
             expand_loop(compiler, call, &macros[i]);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "library.h"
 
@@ -234,4 +235,4 @@ static const struct cel_overload overloads[] = {
     {"ip", ".cidr -> ip", ip_of},
     {"prefixLength", ".cidr -> int", prefix_length},
 };
-const struct cel_library cel_networks = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_networks = {overloads, ARRAY_LENGTH(overloads)};

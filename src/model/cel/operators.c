@@ -1,4 +1,5 @@
 /* The operators, and the functions of optional values. */
+#include "base/array.h"
 #include "library.h"
 
 static struct cel_value int_arithmetic(const struct cel_call *call)
@@ -181,4 +182,4 @@ static const struct cel_overload overloads[] = {
     {"orValue", ".optional(A) A -> A", value_or, CEL_COST_OWN},
     {"or", ".optional(A) optional(A) -> optional(A)", optional_or, CEL_COST_OWN},
 };
-const struct cel_library cel_operators = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_operators = {overloads, ARRAY_LENGTH(overloads)};

@@ -1,4 +1,5 @@
 /* Finds the overloads that fit a call. */
+#include "base/array.h"
 #include "base/assert.h"
 #include "syntax.h"
 
@@ -37,9 +38,9 @@ static const struct cel_type *parse_type(struct signature *signature)
         return *letter;
     }
     enum cel_kind kind = CEL_NULL;
-    while (kind < CEL_COUNT(words) && !bytes_equal_string(word, words[kind]))
+    while (kind < ARRAY_LENGTH(words) && !bytes_equal_string(word, words[kind]))
         kind++;
-    ASSERT(kind < CEL_COUNT(words));
+    ASSERT(kind < ARRAY_LENGTH(words));
     const struct cel_type *first = *signature->at == '(' ? parse_type(signature) : NULL;
     const struct cel_type *second = kind == CEL_MAP ? parse_type(signature) : NULL;
     signature->at += first != NULL;
@@ -73,7 +74,7 @@ static const struct cel_type *try_overload(struct cel_compiler *compiler,
 /* Returns the next overload of that name, or NULL. `position` is a library and a row. */
 static const struct cel_overload *next_overload(const char *name, size_t position[static 2])
 {
-    for (; position[0] < CEL_COUNT(libraries); position[0]++, position[1] = 0) {
+    for (; position[0] < ARRAY_LENGTH(libraries); position[0]++, position[1] = 0) {
         const struct cel_library *library = libraries[position[0]];
         while (position[1] < library->count)
             if (strcmp(library->overloads[position[1]++].name, name) == 0)

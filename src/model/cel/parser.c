@@ -1,5 +1,6 @@
 /* Parses by recursive descent, and stops at the first syntax error. The messages are those of the
  * parser that ANTLR generates for cel-go. */
+#include "base/array.h"
 #include "syntax.h"
 
 #define OPERANDS                                                                                   \
@@ -247,7 +248,7 @@ static struct cel_node *parse_binary(struct parser *parser, int level_min)
     for (struct cel_node *left = parse_unary(parser);;) {
         const uint32_t offset = parser->token.offset;
         const struct binary *binary = NULL;
-        for (size_t i = 0; i < CEL_COUNT(binaries) && binary == NULL; i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(binaries) && binary == NULL; i++)
             if (binaries[i].level >= level_min && take(parser, binaries[i].symbol))
                 binary = &binaries[i];
         if (binary == NULL)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "library.h"
 
@@ -164,7 +165,7 @@ const char *cel_clause_demand(char verb, enum cel_kind kind)
         {"d", integers, "decimal clause can only be used on integers"},
     };
     size_t i = 0;
-    while (i + 1 < CEL_COUNT(clauses) && strchr(clauses[i].verbs, verb) == NULL)
+    while (i + 1 < ARRAY_LENGTH(clauses) && strchr(clauses[i].verbs, verb) == NULL)
         i++;
     return (clauses[i].kinds & 1u << kind) != 0 ? NULL : clauses[i].demand;
 }
@@ -252,4 +253,4 @@ static const struct cel_overload overloads[] = {
     {"format", ".string list(dyn) -> string", format, CEL_COST_SCAN},
     {"strings.quote", "string -> string", quote, CEL_COST_SCAN},
 };
-const struct cel_library cel_printing = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_printing = {overloads, ARRAY_LENGTH(overloads)};

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "library.h"
@@ -204,4 +205,4 @@ static const struct cel_overload overloads[] = {
     {"isGreaterThan", ".quantity quantity -> bool", cel_order, .variant = CEL_GREATER},
     {"compareTo", ".quantity quantity -> int", cel_order},
 };
-const struct cel_library cel_quantities = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_quantities = {overloads, ARRAY_LENGTH(overloads)};

@@ -1,5 +1,6 @@
 /* matches(), find() and findAll(). They use the engine of schema patterns, which never backtracks,
  * and its work counts against the budget. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "custom/pattern.h"
 #include "library.h"
@@ -126,4 +127,4 @@ static const struct cel_overload overloads[] = {
     {"findAll", ".string string -> list(string)", find, CEL_COST_REGEX, true},
     {"findAll", ".string string int -> list(string)", find, CEL_COST_REGEX, true},
 };
-const struct cel_library cel_regexes = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_regexes = {overloads, ARRAY_LENGTH(overloads)};

@@ -1,4 +1,5 @@
 /* Derives types from a structural schema, only for the fields that an expression selects. */
+#include "base/array.h"
 #include "base/ascii.h"
 #include "syntax.h"
 
@@ -8,7 +9,7 @@ bool cel_is_reserved(struct bytes word)
                                         "for",  "function",  "if",    "import",   "in",     "let",
                                         "loop", "namespace", "null",  "package",  "return", "true",
                                         "var",  "void",      "while"};
-    for (size_t i = 0; i < CEL_COUNT(words); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
         if (bytes_equal_string(word, words[i]))
             return true;
     return false;
@@ -28,10 +29,10 @@ struct bytes cel_unescape(struct cel_meter *meter, struct bytes identifier)
     struct buf name = CEL_BUF;
     for (size_t at = 0; at < size && cel_spend(meter, 2);) {
         size_t i = 0;
-        while (i < CEL_COUNT(escapes) &&
+        while (i < ARRAY_LENGTH(escapes) &&
                !bytes_have_prefix(cel_slice(identifier, at, size), escapes[i][0]))
             i++;
-        if (i == CEL_COUNT(escapes)) {
+        if (i == ARRAY_LENGTH(escapes)) {
             buf_append_byte(&name, identifier.data[at++]);
         } else {
             buf_append_text(&name, escapes[i][1]);

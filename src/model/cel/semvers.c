@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/integer.h"
 #include "library.h"
 
@@ -29,7 +30,7 @@ static int compare_prereleases(const char *a, const char *b)
 
 int cel_compare_semvers(const struct cel_semver *a, const struct cel_semver *b)
 {
-    for (size_t i = 0; i < CEL_COUNT(a->numbers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(a->numbers); i++)
         if (a->numbers[i] != b->numbers[i])
             return compare_u64(a->numbers[i], b->numbers[i]);
     if (a->prerelease.size_bytes == 0 || b->prerelease.size_bytes == 0)
@@ -59,7 +60,7 @@ static struct cel_value parse_semver(struct cel_meter *meter, const char *at, bo
         return cel_error(*at == '\0' ? "Version string empty"
                                      : "No Major.Minor.Patch elements found");
     at += is_lenient && *at == 'v';
-    for (size_t i = 0; i < CEL_COUNT(names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const int size_bytes = (int)strcspn(at, i < 2 ? "." : "-+");
         if (size_bytes == 0 || strspn(at, DIGITS) != (size_t)size_bytes)
             return cel_printf(meter, CEL_ERROR, "Invalid character(s) found in %s number \"%.*s\"",
@@ -114,4 +115,4 @@ static const struct cel_overload overloads[] = {
     {"isGreaterThan", ".semver semver -> bool", cel_order, .variant = CEL_GREATER},
     {"compareTo", ".semver semver -> int", cel_order},
 };
-const struct cel_library cel_semvers = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_semvers = {overloads, ARRAY_LENGTH(overloads)};

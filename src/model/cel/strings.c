@@ -1,6 +1,7 @@
 /* The string functions of CEL and of version 2 of cel-go's extension. Indexes count characters. */
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "library.h"
 
 #define NOT_FOUND SIZE_MAX
@@ -219,4 +220,4 @@ static const struct cel_overload overloads[] = {
     {"join", ".list(string) -> string", join, CEL_COST_SCAN_RESULT},
     {"join", ".list(string) string -> string", join, CEL_COST_SCAN_RESULT},
 };
-const struct cel_library cel_strings = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_strings = {overloads, ARRAY_LENGTH(overloads)};

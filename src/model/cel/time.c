@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "library.h"
 #include "units/time_zones.h"
@@ -145,7 +146,7 @@ static int64_t take_unit(const char **at, bool has_days)
                  {"h", 3600 * SECOND_NS},
                  {"d", DAY_S * SECOND_NS},
                  {"w", 7 * DAY_S * SECOND_NS}};
-    for (size_t i = 0; i < CEL_COUNT(units) - (has_days ? 0 : 2); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(units) - (has_days ? 0 : 2); i++) {
         if (string_has_prefix(*at, units[i].name)) {
             *at += strlen(units[i].name);
             return units[i].duration_ns;
@@ -302,4 +303,4 @@ static const struct cel_overload overloads[] = {
     {"getSeconds", ".duration -> int", get_total, .variant = 1000},
     {"getMilliseconds", ".duration -> int", get_total, .variant = 1},
 };
-const struct cel_library cel_times = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_times = {overloads, ARRAY_LENGTH(overloads)};

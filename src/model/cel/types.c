@@ -1,4 +1,5 @@
 /* Infers types by unification, with cel-go's rules for dyn and null. */
+#include "base/array.h"
 #include "syntax.h"
 
 struct cel_binding {
@@ -18,7 +19,7 @@ const struct cel_type *cel_type_new(struct cel_compiler *compiler, enum cel_kind
     static const struct cel_type simple[] = {{CEL_NULL},  {CEL_BOOL},     {CEL_INT},
                                              {CEL_UINT},  {CEL_DOUBLE},   {CEL_STRING},
                                              {CEL_BYTES}, {CEL_DURATION}, {CEL_TIMESTAMP}};
-    if (kind < CEL_COUNT(simple))
+    if (kind < ARRAY_LENGTH(simple))
         return &simple[kind];
     struct cel_type *type = CEL_NEW(&compiler->meter, struct cel_type);
     *type = (struct cel_type){.kind = kind, .parameters = {first, second}};

@@ -1,4 +1,5 @@
 /* Kubernetes' URL library, which follows Go's net/url. A value is the text of a valid URL. */
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/percent.h"
 #include "base/utf8.h"
@@ -117,7 +118,7 @@ static const char *problem_of(struct cel_meter *meter, struct bytes text)
     if (!split(text, parts))
         return bytes_equal_string(text, "*") ? NULL : "invalid URI for request";
     const char *problem = authority_problem(meter, parts);
-    for (size_t i = 0; i < CEL_COUNT(escaped) && problem == NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(escaped) && problem == NULL; i++) {
         buf_auto_t ignored = CEL_BUF;
         const struct bytes escape = percent_unescape(&ignored, parts[escaped[i]], false);
         if (escape.size_bytes > 0)
@@ -229,4 +230,4 @@ static const struct cel_overload overloads[] = {
     {"getEscapedPath", ".url -> string", get_part, .variant = PATH},
     {"getQuery", ".url -> map(string, list(string))", get_part, .variant = QUERY},
 };
-const struct cel_library cel_urls = {overloads, CEL_COUNT(overloads)};
+const struct cel_library cel_urls = {overloads, ARRAY_LENGTH(overloads)};

@@ -1,4 +1,5 @@
 /* Presents JSON as the values that its schema describes, and reads collections. */
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "library.h"
@@ -52,7 +53,7 @@ enum cel_kind cel_schema_kind(const json_t *schema)
     };
     const char *type = json_text(json_object_get(schema, "type"));
     const char *format = json_text(json_object_get(schema, "format"));
-    for (size_t i = 0; i < CEL_COUNT(kinds) && *type != '\0'; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds) && *type != '\0'; i++) {
         if (strcmp(type, kinds[i].type) != 0 ||
             (kinds[i].format != NULL && strcmp(format, kinds[i].format) != 0))
             continue;

@@ -4,10 +4,10 @@
 #define SHOAL_MODEL_CEL_VALUE_H
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "model/cel.h"
 
-#define CEL_COUNT(array) (sizeof(array) / sizeof((array)[0]))
 /* The deepest nesting of expressions, types and values. cel-go's parser has the same limit. */
 #define CEL_DEPTH_MAX 250
 

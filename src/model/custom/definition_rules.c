@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "model/custom/definition.h"
@@ -54,7 +55,7 @@ static void check_names(struct model_checker *checker, json_t *names, const stru
         model_json_put(names, "singular", json_string(lowercase(kind, text) ? text : kind));
     if (kind[0] != '\0' && json_object_get(names, "listKind") == NULL)
         model_json_put(names, "listKind", json_sprintf("%sList", kind));
-    for (size_t i = 0; i < MODEL_COUNT(single); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(single); i++) {
         const char *name = field_text(names, single[i]);
         if (name[0] == '\0')
             REPORT(checker, AT(path, single[i]), REQUIRED, "is required");
@@ -63,7 +64,7 @@ static void check_names(struct model_checker *checker, json_t *names, const stru
         else if (!is_label(lowercase(name, text)))
             REPORT(checker, AT(path, single[i]), INVALID, "must be " LABEL);
     }
-    for (size_t i = 0; i < MODEL_COUNT(lists); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         for (size_t at = 0; at < json_array_size(json_object_get(names, lists[i])); at++)
             check_label(checker, json_text(json_array_get(json_object_get(names, lists[i]), at)),
                         MODEL_PATH_INDEX(AT(path, lists[i]), at));
@@ -131,7 +132,7 @@ static void check_subresources(const struct part *part)
     } paths[] = {{"specReplicasPath", ".spec."}, {"statusReplicasPath", ".status."}};
     const json_t *scale = json_object_get(part->value, "scale");
     const char *selector = field_text(scale, "labelSelectorPath");
-    for (size_t i = 0; i < MODEL_COUNT(paths) && scale != NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(paths) && scale != NULL; i++) {
         const struct model_path *at = AT(AT(part->path, "scale"), paths[i].name);
         if (json_object_get(scale, paths[i].name) == NULL)
             REPORT(part->checker, at, REQUIRED, "is required");
@@ -220,7 +221,7 @@ static void check_parts(struct model_checker *checker, const json_t *versions,
                         const struct model_path *path)
 {
     struct structural_budget budget = {STRUCTURAL_STEPS_MAX, CEL_REQUEST_BUDGET};
-    for (size_t i = 0; i < MODEL_COUNT(parts); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         const json_t *first = json_object_get(json_array_get(versions, 0), parts[i].name);
         bool is_shared = !model_check_is_manifest(checker);
         for (size_t at = 1; at < json_array_size(versions) && is_shared; at++)

@@ -1,6 +1,7 @@
 /* Decodes a schema as Kubernetes decodes JSONSchemaProps. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "structural.h"
 
@@ -84,7 +85,7 @@ static const struct model_schema_field rule[] = {
     {.name = "fieldPath", .type = MODEL_TYPE_STRING},
     {.name = "optionalOldSelf", .type = MODEL_TYPE_BOOL, .keep_zero = true},
 };
-static const struct model_schema_object schema_rule = {"ValidationRule", rule, MODEL_COUNT(rule),
+static const struct model_schema_object schema_rule = {"ValidationRule", rule, ARRAY_LENGTH(rule),
                                                        NULL};
 static const struct model_schema_field rules = {.name = X_VALIDATIONS,
                                                 .type = MODEL_TYPE_OBJECT,
@@ -93,7 +94,7 @@ static const struct model_schema_field rules = {.name = X_VALIDATIONS,
 
 static const struct keyword *find_keyword(const char *name)
 {
-    for (size_t i = 0; i < MODEL_COUNT(keywords); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(keywords); i++)
         if (strcmp(keywords[i].name, name) == 0)
             return &keywords[i];
     return NULL;

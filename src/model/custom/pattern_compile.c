@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "pattern.h"
@@ -86,7 +87,7 @@ static const struct {
 
 static const char *find_class(char family, const char *name, size_t length)
 {
-    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(classes); i++)
         if (classes[i].name[0] == family && strlen(classes[i].name + 1) == length &&
             strncmp(classes[i].name + 1, name, length) == 0)
             return classes[i].ranges;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -82,7 +83,7 @@ static int accept_object(const json_t *original, const char *api_version, json_t
     const json_t *given = json_object_get(converted, "metadata");
     if (expect(converted, "apiVersion", api_version, error) < 0)
         return -1;
-    for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fixed); i++)
         if (expect(converted, fixed[i], field_text(original, fixed[i]), error) < 0)
             return -1;
     json_t *metadata = model_json_copy(json_object_get(original, "metadata"));

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "rules.h"
 
@@ -147,7 +148,7 @@ static enum model_reason append_reason(const struct subject *subject, const stru
                    {MODEL_REASON_DUPLICATE, "Duplicate value", true},
                    {MODEL_REASON_INVALID, "Invalid value", true}};
     size_t i = 0;
-    while (i + 1 < MODEL_COUNT(reasons) &&
+    while (i + 1 < ARRAY_LENGTH(reasons) &&
            strcmp(schema_text(rule->spec, "reason"), model_reason_name(reasons[i].reason)) != 0)
         i++;
     buf_append_text(text, reasons[i].text);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/cidr.h"
 #include "pattern.h"
@@ -87,7 +88,7 @@ static bool matches(const char *source, const char *text, int64_t *steps_left)
 
 bool structural_format_fits(const char *format, const char *text, int64_t *steps_left)
 {
-    for (size_t i = 0; i < MODEL_COUNT(formats) && format[0] != '\0'; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(formats) && format[0] != '\0'; i++)
         if (strcmp(formats[i].name, format) == 0)
             return (formats[i].pattern == NULL || matches(formats[i].pattern, text, steps_left)) &&
                    (formats[i].fits == NULL || formats[i].fits(text));

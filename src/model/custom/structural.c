@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_parser.h"
@@ -50,7 +51,7 @@ static void check_supported(struct walk *walk, const json_t *schema, const struc
     static const char *const unsupported[] = {
         "$ref",         "$schema", "additionalItems",  "definitions",
         "dependencies", "id",      "patternProperties"};
-    for (size_t i = 0; i < MODEL_COUNT(unsupported); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(unsupported); i++)
         if (has(schema, unsupported[i]))
             REPORT(walk, AT(path, unsupported[i]), FORBIDDEN, "%s is not supported",
                    unsupported[i]);
@@ -210,7 +211,7 @@ static void check_restriction(struct walk *walk, const struct restriction *restr
     if (!json_is_object(schema))
         return;
     check_any(walk, schema, path);
-    for (size_t i = 0; i < MODEL_COUNT(structural); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(structural); i++)
         if (has(schema, structural[i]))
             REPORT(walk, AT(path, structural[i]), FORBIDDEN, "must be empty to be structural");
     if (outer == NULL && outer_path != NULL) {
@@ -233,7 +234,7 @@ static void check_restriction(struct walk *walk, const struct restriction *restr
 static void check_junctors(struct walk *walk, const struct restriction *parent)
 {
     struct restriction nested = *parent;
-    for (size_t i = 0; i < MODEL_COUNT(junctors); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(junctors); i++) {
         const json_t *schemas = json_object_get(parent->schema, junctors[i]);
         if (strcmp(junctors[i], "anyOf") == 0 && is_int_or_string_choice(schemas))
             continue;
@@ -257,7 +258,7 @@ static void check_resource(struct walk *walk, const json_t *schema, const struct
     if (has(schema, "additionalProperties"))
         REPORT(walk, AT(path, "additionalProperties"), FORBIDDEN,
                "must not be used at the root or in an embedded resource");
-    for (size_t i = 0; i < MODEL_COUNT(types); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(types); i++) {
         const json_t *property = schema_property(schema, types[i][0]);
         if (property != NULL && !is_type(property, types[i][1]))
             REPORT(walk, AT(PROPERTY(path, types[i][0]), "type"), INVALID, "must be %s",
@@ -341,7 +342,7 @@ static void check_root_with_status(struct walk *walk, json_t *schema, const stru
     static const char *const forbidden[] = {
         "additionalProperties", "allOf", "anyOf", "default",  "enum",    "maxProperties",
         "minProperties",        "not",   "oneOf", X_EMBEDDED, X_MAP_TYPE};
-    for (size_t i = 0; i < MODEL_COUNT(forbidden); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(forbidden); i++)
         if (has(schema, forbidden[i]))
             REPORT(walk, path, INVALID,
                    "%s is not allowed at the root if the status subresource is enabled",

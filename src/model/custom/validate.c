@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -278,7 +279,7 @@ static void check_embedded(struct validation *validation, const struct subject *
 {
     static const char *const names[] = {"apiVersion", "kind"};
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-";
-    for (size_t i = 0; i < MODEL_COUNT(names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const struct subject member = {.value = json_object_get(subject->value, names[i]),
                                        .path = MODEL_PATH_KEY(subject->path, names[i])};
         const char *text = json_text(member.value);

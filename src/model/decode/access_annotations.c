@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "forward_auth.h"
@@ -135,7 +136,7 @@ static const struct annotation {
 
 static const struct annotation *find_annotation(const char *name)
 {
-    for (size_t i = 0; i < MODEL_COUNT(annotations); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(annotations); i++)
         if (strcmp(name, annotations[i].name) == 0)
             return &annotations[i];
     return NULL;
@@ -160,7 +161,7 @@ static void check_authentication(const struct kube_object_meta *metadata,
     const char *namespace_name = metadata->namespace_name;
     const char *type = value_of(metadata, KEY("auth-type"));
     const char *secret = value_of(metadata, KEY("auth-secret"));
-    for (size_t i = 0; i < MODEL_COUNT(dependents) && type == NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(dependents) && type == NULL; i++)
         if (value_of(metadata, dependents[i]) != NULL)
             report(context, dependents[i], MODEL_REASON_INVALID,
                    "requires auth-type: basic; without it, requests would not be authenticated");
@@ -179,7 +180,7 @@ static void check_forward_auth(const struct kube_object_meta *metadata, model_ac
     static const char *const dependents[] = {KEY("auth-signin"), KEY("auth-signin-redirect-param"),
                                              KEY("auth-method"), KEY("auth-response-headers")};
     const char *url = value_of(metadata, KEY("auth-url"));
-    for (size_t i = 0; i < MODEL_COUNT(dependents) && url == NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(dependents) && url == NULL; i++)
         if (value_of(metadata, dependents[i]) != NULL)
             report(context, dependents[i], MODEL_REASON_INVALID,
                    "requires auth-url; without it, requests would not be authenticated");

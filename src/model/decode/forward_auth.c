@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
@@ -117,7 +118,7 @@ static bool is_reserved_field(const char *name, size_t length)
 {
     static const char *const reserved[] = {"connection", "content-length",    "expect", "host",
                                            "keep-alive", "transfer-encoding", "te",     "upgrade"};
-    for (size_t i = 0; i < MODEL_COUNT(reserved); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(reserved); i++)
         if (strlen(reserved[i]) == length && strncasecmp(name, reserved[i], length) == 0)
             return true;
     return false;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
@@ -185,7 +186,7 @@ static bool rule_is_framing_header(const char *name)
     static const char *const names[] = {"connection", "content-length", "expect",
                                         "keep-alive", "upgrade",        "transfer-encoding",
                                         "te",         "trailer",        "proxy-connection"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (strcasecmp(name, names[i]) == 0)
             return true;
     return false;

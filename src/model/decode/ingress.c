@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "access_annotations.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "derive.h"
 #include "validation/foreign_annotations.h"
@@ -27,7 +28,7 @@ bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_re
     *ret_rest = 0;
     if (path[plain_bytes] == '\0')
         return true;
-    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(forms); i++) {
         size_t end_bytes = strlen(forms[i].end);
         if (path_bytes < end_bytes || path_bytes - end_bytes > plain_bytes ||
             strcmp(path + path_bytes - end_bytes, forms[i].end) != 0)

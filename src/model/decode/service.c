@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "derive.h"
@@ -94,7 +95,7 @@ struct model_address_request model_service_address_request(const struct kube_ser
                   ANNOTATION_AND_PATH("kube-vip.io/loadbalancerIPs"),
                   {NULL, "spec.loadBalancerIP"}};
     struct model_address_request request = {.field = NULL};
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         json_auto_t *items = split_list(places[i].annotation != NULL
                                             ? service_annotation(service, places[i].annotation)
                                             : service->spec->load_balancer_ip,

@@ -4,6 +4,7 @@
 
 #include "admission/pod_security.h"
 #include "admission/resource_amounts.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -64,7 +65,7 @@ static void abridge(struct bytes text, struct buf *ret_text)
         if (at + 2 >= text.size_bytes || text.data[at] != ':' || text.data[at + 1] != '[')
             continue;
         const struct bytes key = {text.data + begin, at - begin};
-        for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
             if (bytes_equal_string(key, lists[i])) {
                 buf_append(ret_text, text.data + copied, at - copied);
                 buf_append_text(ret_text, ":[]");

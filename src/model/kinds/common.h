@@ -2,6 +2,7 @@
 #ifndef SHOAL_MODEL_KINDS_COMMON_H
 #define SHOAL_MODEL_KINDS_COMMON_H
 
+#include "base/array.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/table/column.h"
@@ -67,6 +68,6 @@ void model_cell_pairs(json_t *pairs, struct model_cell *cell);
     .group = (group_), .version = (version_), .api_version = group_ "/" version_
 #define MODEL_CORE_V1 .group = "", .version = "v1", .api_version = "v1"
 
-#define MODEL_LIST(array) .array = (array), .array##_count = MODEL_COUNT(array)
+#define MODEL_LIST(array) .array = (array), .array##_count = ARRAY_LENGTH(array)
 
 #endif

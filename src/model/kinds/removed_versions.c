@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -78,7 +79,7 @@ static void update_metrics(json_t *object)
     };
     JSON_ARRAY_FOREACH (metric, field_at(object, "spec.metrics")) {
         json_t *resource = json_object_get(metric, "resource");
-        for (size_t j = 0; j < sizeof(targets) / sizeof(targets[0]); j++) {
+        for (size_t j = 0; j < ARRAY_LENGTH(targets); j++) {
             json_t *value = json_object_get(resource, targets[j][0]);
             if (value == NULL)
                 continue;
@@ -119,7 +120,7 @@ static const struct {
     {"StorageClass", "storage.k8s.io/v1beta1", NULL},
 };
 
-#define VERSIONS_COUNT (sizeof(versions) / sizeof(versions[0]))
+#define VERSIONS_COUNT ARRAY_LENGTH(versions)
 
 /* Returns the index in `versions`, or VERSIONS_COUNT. */
 static size_t find(const char *api_version, const char *kind)

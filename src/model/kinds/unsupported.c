@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/array.h"
+
 #define ADVICE_INGRESS  "use an Ingress for hosts, paths and certificates; every node serves it"
 #define ADVICE_SNAPSHOT "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
 
@@ -28,7 +30,7 @@ static const struct {
 
 const char *model_unsupported_advice(const char *kind)
 {
-    for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(advice); i++)
         if (strcmp(advice[i].kind, kind) == 0)
             return advice[i].instead;
     return NULL;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -88,7 +89,7 @@ static const struct {
     {"good", AT(good_sequence), 0},
     {"suspect", AT(suspect_sequence), 0},
 };
-#define FIELDS_COUNT (sizeof(fields) / sizeof(fields[0]))
+#define FIELDS_COUNT ARRAY_LENGTH(fields)
 
 json_t *model_backup_text(const char *text)
 {

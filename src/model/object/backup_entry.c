@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "model/encoding/json_field.h"
@@ -23,7 +24,7 @@ static bool describes_host(const char *name)
                                         "kubernetes.io/arch",       MODEL_LABEL_GPU_PRODUCT,
                                         MODEL_LABEL_GPU_MEMORY,     MODEL_LABEL_GPU_COUNT,
                                         MODEL_TAINT_MEMORY_PRESSURE};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (strcmp(names[i], name) == 0)
             return true;
     return false;

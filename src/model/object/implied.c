@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -25,7 +26,7 @@ struct implied_table {
     const struct implied *rows;
     size_t count;
 };
-#define TABLE(rows) {rows, sizeof(rows) / sizeof((rows)[0])}
+#define TABLE(rows) {rows, ARRAY_LENGTH(rows)}
 
 /* clang-format off */
 #define CONTAINER_ROWS(list)                                                                       \

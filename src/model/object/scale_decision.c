@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
@@ -137,7 +138,7 @@ json_t *model_metric_source(const json_t *metric)
     static const char *const members[] = {"resource", "object", "pods", "external",
                                           "containerResource"};
     json_t *source = NULL;
-    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]) && source == NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(members) && source == NULL; i++)
         source = json_object_get(metric, members[i]);
     return source;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -186,7 +187,7 @@ static const char *field_value(const json_t *object, const char *name, bool is_c
                                char number[static NUMBER_TEXT_BYTES])
 {
     const char *path = name, *absent = "";
-    for (size_t i = 0; i < sizeof(special_fields) / sizeof(special_fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(special_fields); i++)
         if (!is_custom && strcmp(special_fields[i].name, name) == 0) {
             path = special_fields[i].path != NULL ? special_fields[i].path : name;
             absent = special_fields[i].absent;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "encoding/json/json.h"
@@ -201,7 +202,7 @@ void model_cell_access_modes(const json_t *modes, struct model_cell *cell)
                                            {"ReadOnlyMany", "ROX"},
                                            {"ReadWriteMany", "RWX"},
                                            {"ReadWriteOncePod", "RWOP"}};
-    for (size_t name = 0; name < sizeof(names) / sizeof(names[0]); name++)
+    for (size_t name = 0; name < ARRAY_LENGTH(names); name++)
         JSON_ARRAY_FOREACH (item, modes) {
             const char *mode = json_string_value(item);
             if (mode != NULL && strcmp(mode, names[name][0]) == 0)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "kinds/common.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
@@ -134,7 +135,7 @@ static int parse_filesystem(const char *text, struct model_volume_policy *policy
     static const char *const names[] = {[MODEL_FILESYSTEM_AUTO] = "auto",
                                         [MODEL_FILESYSTEM_DEDICATED] = "dedicated",
                                         [MODEL_FILESYSTEM_HOST] = "host"};
-    for (size_t i = 0; i < MODEL_COUNT(names); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (strcmp(text, names[i]) == 0) {
             policy->filesystem = (enum model_filesystem)i;
             return 0;
@@ -165,7 +166,7 @@ size_t model_check_volume_policy(struct model_checker *checker, const json_t *ma
                                  const struct model_path *path)
 {
     size_t count = 0;
-    for (size_t i = 0; i < MODEL_COUNT(settings); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         const char *text = json_string_value(json_object_get(map, settings[i].name));
         struct model_volume_policy policy;
         struct error error = ERROR_INIT;
@@ -192,7 +193,7 @@ bool model_claim_class_key(const struct kube_persistent_volume_claim *claim,
 
 static void apply(const struct model_pairs *map, struct model_volume_policy *policy)
 {
-    for (size_t i = 0; i < MODEL_COUNT(settings); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         const char *text = model_pairs_get(map, settings[i].name);
         struct error ignored = ERROR_INIT;
         if (text != NULL)

@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
@@ -40,7 +41,7 @@ static const struct model_schema_field untyped[3] = {{.type = MODEL_TYPE_ANY}};
 static bool has_atomic_type(const struct model_schema_field *field)
 {
     const char *type = field->object->name;
-    for (size_t i = 0; i < MODEL_COUNT(atomic_types); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(atomic_types); i++)
         if (type[0] == atomic_types[i][0] && strcmp(type, atomic_types[i]) == 0)
             return field->name == NULL || strcmp(field->name, "claimRef") != 0;
     return false;
@@ -83,9 +84,9 @@ const struct model_schema_field *fields_member(const struct model_schema_field *
         const struct model_schema_field *member = model_schema_find(field->object, name);
         return member != NULL ? member : model_schema_find(field->object, MODEL_OTHER_FIELDS);
     }
-    for (size_t i = 0; i < MODEL_COUNT(untyped); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(untyped); i++)
         if (field == &untyped[i])
-            return i + 1 < MODEL_COUNT(untyped) ? &untyped[i + 1] : NULL;
+            return i + 1 < ARRAY_LENGTH(untyped) ? &untyped[i + 1] : NULL;
     return &untyped[0];
 }
 

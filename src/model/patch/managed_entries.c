@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "encoding/json/json.h"
@@ -73,7 +74,7 @@ void entry_touch(json_t *entry, const char *time)
 
 static bool is_valid(const json_t *entry)
 {
-    for (size_t i = 0; i < MODEL_COUNT(members); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(members); i++)
         if (strlen(field_text(entry, members[i])) > MODEL_MANAGER_CHARS_MAX)
             return false;
     return (has_text(entry, "operation", OPERATION_APPLY) ||
@@ -101,7 +102,7 @@ json_t *entries_load(const json_t *entries, const struct model_kind_info *kind)
             continue;
         json_t *copy =
             model_json_require(json_pack("{s:o}", "fieldsV1", model_json_copy(entry_set(entry))));
-        for (size_t at = 0; at < MODEL_COUNT(members); at++)
+        for (size_t at = 0; at < ARRAY_LENGTH(members); at++)
             if (!has_text(entry, members[at], ""))
                 json_object_set(copy, members[at], json_object_get(entry, members[at]));
         fields_collapse(entry_set(copy), type.schema);
@@ -116,7 +117,7 @@ static int compare_entries(const void *a, const void *b)
 {
     const json_t *const *x = a, *const *y = b;
     int order = 0;
-    for (size_t i = 0; i < MODEL_COUNT(members) && order == 0; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(members) && order == 0; i++)
         order = strcmp(field_text(*x, members[i]), field_text(*y, members[i]));
     return order;
 }

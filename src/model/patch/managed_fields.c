@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -88,7 +89,7 @@ static struct difference *difference_in(struct differences *differences,
 
 static void differences_fini(struct differences *differences)
 {
-    for (size_t i = 0; i < MODEL_COUNT(differences->versions); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(differences->versions); i++) {
         json_decref(differences->versions[i].before);
         json_decref(differences->versions[i].changed);
         json_decref(differences->versions[i].removed);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
 #include "model/custom/definition.h"
@@ -27,9 +28,9 @@ static const struct model_schema_field event_fields[] = {
     {.name = "series"},
 };
 static const struct model_schema_object autoscaler_schema = {
-    "HorizontalPodAutoscaler", autoscaler_fields, MODEL_COUNT(autoscaler_fields), NULL};
+    "HorizontalPodAutoscaler", autoscaler_fields, ARRAY_LENGTH(autoscaler_fields), NULL};
 static const struct model_schema_object event_schema = {"Event", event_fields,
-                                                        MODEL_COUNT(event_fields), NULL};
+                                                        ARRAY_LENGTH(event_fields), NULL};
 static const struct model_schema_object *const legacy_schemas[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_EVENT] = &event_schema,
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = &autoscaler_schema,
@@ -99,13 +100,13 @@ json_t *managed_strip(const struct managed_type *type, json_t *document)
                                         "ownerReferences"};
     json_t *copy = model_json_require(document != NULL ? json_copy(document) : json_object());
     json_t *metadata = model_json_require(json_object());
-    for (size_t i = 0; i < MODEL_COUNT(own); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
         json_object_del(copy, own[i]);
     if (!managed_type_has_status(type))
         json_object_del(copy, "status");
     if (has_unowned_spec[type->kind->kind])
         json_object_del(copy, "spec");
-    for (size_t i = 0; i < MODEL_COUNT(owned); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(owned); i++)
         json_object_set(metadata, owned[i],
                         json_object_get(json_object_get(copy, "metadata"), owned[i]));
     model_json_put(copy, "metadata", metadata);
@@ -278,7 +279,7 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
     json_t *view = model_json_copy(stripped);
     if (document != NULL && !managed_type_is_status(type))
         model_implied_add(type->kind, view);
-    for (size_t i = 0; i < MODEL_COUNT(chosen); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(chosen); i++)
         if (chosen[i].kind == type->kind->kind)
             drop_chosen(&chosen[i], view, request);
     json_object_set(view, "apiVersion", json_object_get(document, "apiVersion"));

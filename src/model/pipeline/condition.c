@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "schema/tables.h"
 
@@ -93,7 +94,7 @@ static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"};
 
 static const char *sign_at(const char *text)
 {
-    for (size_t i = 0; i < MODEL_COUNT(signs); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(signs); i++)
         if (string_has_prefix(text, signs[i]))
             return signs[i];
     return NULL;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -125,7 +126,7 @@ void reference_each_text(const json_t *template, const struct model_path *path,
 {
     static const char *const lists[] = {"initContainers", "containers"};
     const json_t *spec = json_object_get(template, "spec");
-    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(lists); l++) {
         const json_t *list = json_object_get(spec, lists[l]);
         const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++)

@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -100,7 +101,7 @@ void model_admitted_workload(struct bytes workload, uint64_t template_hash, stru
     static const char *const kept[] = {"annotations", "finalizers", "labels"};
     json_t *root = model_body_parse(workload), *metadata = model_json_require(json_object());
     json_t *own = json_object_get(root, "metadata");
-    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(kept); i++)
         json_object_set_new(metadata, kept[i],
                             slice_parse(slice_member(slice_from_member(pod, "metadata"), kept[i])));
     json_object_set_new(json_object_get(root, "spec"), "template",
@@ -146,7 +147,7 @@ uint64_t model_admitted_placement(struct bytes workload)
                                          "topologySpreadConstraints"};
     const struct bytes spec = slice_member(model_admitted_template(workload), "spec");
     uint64_t hash = 0;
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++) {
         const struct bytes value = slice_member(spec, fields[i]);
         if (value.size_bytes > 0)
             hash = hash64(value.data, value.size_bytes, hash + i);
@@ -163,7 +164,7 @@ void model_admitted_digest(struct bytes workload, char ret_text[static MODEL_DIG
                                   slice_member(template, "spec")};
     uint8_t digest[crypto_hash_sha256_BYTES];
     buf_auto_t text = BUF_INIT;
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         buf_append(&text, parts[i].data, parts[i].size_bytes);
         buf_append_byte(&text, ',');
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -119,7 +120,7 @@ void model_check_app_armor_update(struct model_checker *checker, const json_t *b
         MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"), "annotations");
     json_t *sides[] = {field_at(before, "metadata.annotations"),
                        field_at(after, "metadata.annotations")};
-    for (size_t i = 0; i < MODEL_COUNT(sides); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sides); i++)
         JSON_OBJECT_FOREACH (key, value, sides[i]) {
             const json_t *other = json_object_get(sides[1 - i], key);
             if (string_has_prefix(key, MODEL_APP_ARMOR_PREFIX) &&

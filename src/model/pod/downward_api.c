@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "model/pod/config_refs.h"
@@ -118,7 +119,7 @@ static bool append_field(struct buf *text, const char *path, const struct model_
         {"status.podIP", pod_ip},
         {"status.podIPs", pod_ip},
     };
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         if (strcmp(fields[i].key, path) == 0) {
             buf_append_text(text, fields[i].value != NULL ? fields[i].value : "");
             return true;
@@ -144,7 +145,7 @@ static uint64_t amount_of(const char *name, const struct model_pod *pod,
         {model_limit_of(resources, "ephemeral-storage"), facts->ephemeral_bytes},
         {model_request_of(resources, "ephemeral-storage"), 0},
     };
-    for (size_t i = 0; i < sizeof(amounts) / sizeof(amounts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(amounts); i++)
         if (strcmp(model_amount_names[i], name) == 0)
             return amounts[i].own != 0 ? amounts[i].own : amounts[i].node;
     const uint64_t page_bytes = model_huge_page_bytes_of_amount(name);

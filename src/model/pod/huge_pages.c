@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "model/units/quantity.h"
 
@@ -37,7 +38,7 @@ uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const
     const struct kube_container_list lists[] = {spec->init_containers, spec->containers};
     const uint64_t named_bytes = size_after(medium, HUGE_MEDIUM "-");
     uint64_t found_bytes = 0;
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         KUBE_FOREACH (container, lists[i])
             KUBE_FOREACH (limit, container->resources->limits) {
                 const uint64_t bytes = model_huge_page_bytes(limit.key);

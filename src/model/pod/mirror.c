@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -214,7 +215,7 @@ void model_pod_mirror_bind(struct bytes mirror, uint64_t node, struct bytes node
 static void copy_images(const json_t *from, json_t *spec)
 {
     static const char *const lists[] = {"containers", "initContainers"};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         const json_t *sources = json_object_get(from, lists[i]);
         for (size_t k = 0; k < json_array_size(sources); k++)
             json_object_set(json_array_get(json_object_get(spec, lists[i]), k), "image",

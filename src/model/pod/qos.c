@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admission/resource_amounts.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
 #include "model/decode/pod.h"
@@ -101,7 +102,7 @@ const char *model_qos_class(const json_t *spec)
                                         [MODEL_QOS_BURSTABLE] = "Burstable",
                                         [MODEL_QOS_GUARANTEED] = "Guaranteed"};
     unsigned classes = 0;
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
             classes = with_class_of(classes, model_container_size(container));
     return names[qos_of_pod(model_pod_level_size(spec), classes)];

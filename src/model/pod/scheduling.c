@@ -1,5 +1,6 @@
 #include "model/pod/scheduling.h"
 
+#include "base/array.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/sizes.h"
 
@@ -20,7 +21,7 @@ bool model_pod_same_containers(struct bytes before, struct bytes after)
                                          "tolerations"};
     json_auto_t *was = slice_parse(slice_member(before, "spec"));
     json_auto_t *is = slice_parse(slice_member(after, "spec"));
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++) {
         json_object_del(was, fields[i]);
         json_object_del(is, fields[i]);
     }

@@ -1,5 +1,6 @@
 #include "model/pod/sizes.h"
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "decode/template_tree.h"
 #include "encoding/json/json.h"
@@ -120,7 +121,7 @@ static void remove_size(json_t *container)
 {
     static const char *const lists[] = {"requests", "limits"};
     json_t *resources = json_object_get(container, "resources");
-    for (size_t i = 0; i < MODEL_COUNT(lists); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         json_t *amounts = json_object_get(resources, lists[i]);
         json_object_del(amounts, "cpu");
         json_object_del(amounts, "memory");
@@ -133,7 +134,7 @@ static void remove_size(json_t *container)
 
 void model_pod_remove_sizes(json_t *spec)
 {
-    for (size_t l = 0; l < MODEL_COUNT(lists_with_sizes); l++)
+    for (size_t l = 0; l < ARRAY_LENGTH(lists_with_sizes); l++)
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists_with_sizes[l]))
             remove_size(container);
 }

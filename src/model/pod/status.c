@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
@@ -46,7 +47,7 @@ static void count_restarts(struct pod_state *state, const json_t *status, wall_m
 const json_t *model_pod_container(const json_t *spec, struct bytes name)
 {
     static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
             if (bytes_equal_string(name, field_text(container, "name")))
                 return container;
@@ -145,7 +146,7 @@ static void classify(struct pod_state *state, const char *phase, bool deleting)
         state->tone = TONE_GOOD;
     else if (strcmp(state->status, "Running") == 0 || strncmp(state->status, "Init:", 5) == 0)
         state->tone = TONE_WARN;
-    for (size_t i = 0; i < sizeof(starting) / sizeof(starting[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(starting); i++)
         if (strcmp(state->status, starting[i]) == 0)
             state->tone = TONE_WARN;
 }

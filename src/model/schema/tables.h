@@ -2,6 +2,7 @@
 #ifndef SHOAL_MODEL_SCHEMA_TABLES_H
 #define SHOAL_MODEL_SCHEMA_TABLES_H
 
+#include "base/array.h"
 #include "model/kube/validation.h"
 
 /* Builds a list for `if_missing` or `if_invalid`, such as
@@ -59,7 +60,5 @@ void model_check_annotations(struct model_checker *checker, const json_t *metada
 
 /* Prepares a table that is built at run time for `model_schema_find`. Names must be unique. */
 void model_schema_sort(struct model_schema_field *fields, size_t count);
-
-#define MODEL_COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 #endif

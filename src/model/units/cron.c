@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "model/units/timestamp.h"
 #include "time_zones.h"
 
@@ -129,7 +130,7 @@ int model_schedule_parse(const char *text, struct model_schedule *ret_schedule, 
 {
     uint64_t sets[FIELDS_COUNT];
     bool every[FIELDS_COUNT];
-    for (size_t i = 0; i < sizeof(shorthands) / sizeof(shorthands[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(shorthands); i++)
         if (strcmp(text, shorthands[i].name) == 0)
             text = shorthands[i].meaning;
     if (text[0] == '@')

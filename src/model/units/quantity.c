@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 
 #define TEXT_CHARS_MAX     64
@@ -69,7 +70,7 @@ static bool parse_suffix(const char *text, struct number *number)
         number->binary_shift = 10 * (unsigned)(at - binary + 1);
         return true;
     }
-    for (size_t i = 0; text[1] == '\0' && i < sizeof(decimal) / sizeof(decimal[0]); i++) {
+    for (size_t i = 0; text[1] == '\0' && i < ARRAY_LENGTH(decimal); i++) {
         if (decimal[i].letter != text[0])
             continue;
         number->point += decimal[i].shift;

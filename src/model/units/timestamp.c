@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+
 #define SECOND_MS ((uint64_t)1000)
 #define MINUTE_S  ((uint64_t)60)
 #define HOUR_S    (60 * MINUTE_S)
@@ -157,7 +159,7 @@ static uint64_t unit_ms(const char *text, size_t *ret_length)
         {"h", HOUR_S * SECOND_MS},
         {"d", DAY_S * SECOND_MS},
     };
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         *ret_length = strlen(table[i].name);
         if (strncmp(text, table[i].name, *ret_length) == 0)
             return table[i].ms;

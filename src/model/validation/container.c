@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -57,7 +58,7 @@ static void check_huge_pages(struct model_checker *checker, json_t *resources,
 {
     static const char *const lists[] = {"limits", "requests"};
     bool has_pages = false, has_compute = false;
-    for (size_t i = 0; i < MODEL_COUNT(lists); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, lists[i])) {
             const uint64_t page_bytes = model_huge_page_bytes(name);
             has_pages = has_pages || page_bytes != 0;
@@ -379,7 +380,7 @@ static void check_named_port(struct model_checker *checker, const json_t *contai
                              const json_t *handler, const struct model_path *path)
 {
     static const char *const actions[] = {"httpGet", "tcpSocket"};
-    for (size_t i = 0; i < MODEL_COUNT(actions); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(actions); i++) {
         const char *name = model_json_text(json_object_get(handler, actions[i]), "port");
         if (name != NULL && !port_named(container, name))
             model_check_dubious(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, actions[i]), "port"),
@@ -393,10 +394,10 @@ static void check_named_ports(struct model_checker *checker, const json_t *conta
     static const char *const probes[] = {"startupProbe", "readinessProbe", "livenessProbe"};
     static const char *const hooks[] = {"postStart", "preStop"};
     const json_t *lifecycle = json_object_get(container, "lifecycle");
-    for (size_t i = 0; i < MODEL_COUNT(probes); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(probes); i++)
         check_named_port(checker, container, json_object_get(container, probes[i]),
                          MODEL_PATH_KEY(path, probes[i]));
-    for (size_t i = 0; i < MODEL_COUNT(hooks); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(hooks); i++)
         check_named_port(checker, container, json_object_get(lifecycle, hooks[i]),
                          MODEL_PATH_KEY(MODEL_PATH_KEY(path, "lifecycle"), hooks[i]));
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "model/decode/ingress.h"
@@ -96,7 +97,7 @@ static const char *const controller_words[] = {"ingress", "gateway", "proxy", "r
 static const char *product_of(const char *key)
 {
     size_t key_bytes = strcspn(key, "/");
-    for (size_t i = 0; i < MODEL_COUNT(controllers) && key[key_bytes] == '/'; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(controllers) && key[key_bytes] == '/'; i++) {
         size_t bytes = strlen(controllers[i].domain);
         if (bytes <= key_bytes &&
             memcmp(key + key_bytes - bytes, controllers[i].domain, bytes) == 0 &&
@@ -137,7 +138,7 @@ static bool may_protect(const char *key, const char *value)
 {
     if (value[0] == '\0' || is_word(value, "false") || is_word(value, "none"))
         return false;
-    return has_word(key, protective_words, MODEL_COUNT(protective_words)) ||
+    return has_word(key, protective_words, ARRAY_LENGTH(protective_words)) ||
            is_word(value, "internal");
 }
 
@@ -147,7 +148,7 @@ static bool is_own(const char *key)
     static const char *const prefixes[] = {MODEL_INGRESS_ANNOTATION,      "shoal.dev/",
                                            "kubernetes.io/ingress.class", "cert-manager.io/",
                                            "acme.cert-manager.io/",       "external-dns."};
-    for (size_t i = 0; i < MODEL_COUNT(prefixes); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++)
         if (string_has_prefix(key, prefixes[i]))
             return true;
     return false;
@@ -173,7 +174,7 @@ void model_check_foreign_annotations(struct model_checker *checker, const json_t
             model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key),
                              "is not enforced by Shoal: clients that it would block are allowed");
         else if (all && (product != NULL ||
-                         has_word(key, controller_words, MODEL_COUNT(controller_words))))
+                         has_word(key, controller_words, ARRAY_LENGTH(controller_words))))
             model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key), "is for %s; Shoal ignores it",
                              product != NULL ? product : "another controller");
     }

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
@@ -191,7 +192,7 @@ static const char *const capability_names[] = {
     "WAKE_ALARM",
 };
 
-#define CAPABILITIES_COUNT (sizeof(capability_names) / sizeof(capability_names[0]))
+#define CAPABILITIES_COUNT ARRAY_LENGTH(capability_names)
 
 static bool is_capability(const char *text)
 {
@@ -234,7 +235,7 @@ enum model_resource_kind model_resource_kind(const char *name)
 static bool is_resource(const char *text)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
-    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(plain); i++)
         if (strcmp(text, plain[i]) == 0)
             return true;
     if (model_huge_page_bytes(text) != 0)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admission/resource_amounts.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
@@ -55,7 +56,7 @@ void model_check_sysctl(struct model_checker *checker, json_t *object,
     bool is_namespaced = false;
     if (name == NULL)
         return;
-    for (size_t i = 0; i < MODEL_COUNT(namespaced); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(namespaced); i++)
         is_namespaced = is_namespaced || strncmp(name, namespaced[i], strlen(namespaced[i])) == 0;
     if (strlen(name) > SYSCTL_CHARS_MAX || name[strspn(name, SYSCTL_CHARS)] != '\0')
         model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
@@ -128,7 +129,7 @@ static void check_rules(struct model_checker *checker, const json_t *spec,
     static const char *const places[] = {"affinity.podAffinity", "affinity.podAntiAffinity",
                                          "topologySpreadConstraints"};
     size_t count = 0;
-    for (size_t i = 0; i < MODEL_COUNT(places); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         if (model_measure(field_at(spec, places[i]), 0, RULE_VALUES_MAX, &count, &ERROR_INIT) == 0)
             continue;
         model_check_report(checker, path, MODEL_REASON_TOO_MANY,
@@ -228,7 +229,7 @@ static void check_init_container(struct model_checker *checker, const json_t *co
     static const char *const probes[] = {"startupProbe", "readinessProbe", "livenessProbe",
                                          "lifecycle"};
     const json_t *ports = json_object_get(container, "ports");
-    for (size_t i = 0; i < MODEL_COUNT(probes) && !model_container_is_sidecar(container); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(probes) && !model_container_is_sidecar(container); i++)
         if (json_object_get(container, probes[i]) != NULL)
             model_check_report(
                 checker, MODEL_PATH_KEY(path, probes[i]), MODEL_REASON_FORBIDDEN,
@@ -346,7 +347,7 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
     const json_t *security = json_object_get(object, "securityContext");
     check_scheduling(checker, object, path);
     check_names(checker, object, "volumes", volumes, path);
-    for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(container_lists); l++) {
         const json_t *list = json_object_get(object, container_lists[l]);
         const struct model_path *at = MODEL_PATH_KEY(path, container_lists[l]);
         check_names(checker, object, container_lists[l], containers, path);
@@ -418,7 +419,7 @@ static void default_pod_requests(json_t *spec)
     static const char *const names[] = {"cpu", "memory"};
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
     uint64_t milli = 0;
-    for (size_t i = 0; i < MODEL_COUNT(names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         if (json_object_get(field_at(spec, "resources.requests"), names[i]) == NULL &&
             model_pod_level_amount(spec, "requests", names[i], &milli))
             model_json_put(
@@ -429,7 +430,7 @@ static void default_pod_requests(json_t *spec)
 
 void model_pod_set_defaults(json_t *spec)
 {
-    for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(container_lists); l++) {
         JSON_ARRAY_FOREACH (item, json_object_get(spec, container_lists[l])) {
             request_limits(item);
             if (json_is_true(json_object_get(spec, "hostNetwork")))
@@ -442,7 +443,7 @@ void model_pod_set_defaults(json_t *spec)
 void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     json_t *spec = json_object_get(object, "spec");
-    for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(container_lists); l++) {
         json_t *list = json_object_get(spec, container_lists[l]);
         const struct model_path *at =
             MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), container_lists[l]);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admission/resource_amounts.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "checker.h"
 #include "encoding/json/json.h"
@@ -20,7 +21,7 @@ static const char *const sized_resources[] = {"cpu", "memory"};
 static void check_pod_level_names(struct model_checker *checker, const json_t *resources,
                                   const struct model_path *path)
 {
-    for (size_t i = 0; i < MODEL_COUNT(amount_lists); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(amount_lists); i++)
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, amount_lists[i]))
             if (strcmp(name, "cpu") != 0 && strcmp(name, "memory") != 0)
                 model_check_report(
@@ -85,9 +86,9 @@ void model_check_pod_resources(struct model_checker *checker, const json_t *spec
     const json_t *resources = json_object_get(spec, "resources");
     const struct model_path *at = MODEL_PATH_KEY(path, "resources");
     check_pod_level_names(checker, resources, at);
-    for (size_t i = 0; i < MODEL_COUNT(sized_resources) && resources != NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sized_resources) && resources != NULL; i++)
         check_pod_level_amounts(checker, spec, sized_resources[i], at);
-    for (size_t l = 0; l < MODEL_COUNT(sized_lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(sized_lists); l++) {
         const json_t *list = json_object_get(spec, sized_lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++)
             check_resize_policy(checker, spec, json_array_get(list, i),
@@ -100,7 +101,7 @@ void model_check_pod_resources(struct model_checker *checker, const json_t *spec
 static void check_no_removal(struct model_checker *checker, const json_t *before,
                              const json_t *after, const struct model_path *path)
 {
-    for (size_t i = 0; i < MODEL_COUNT(amount_lists); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(amount_lists); i++) {
         const json_t *kept = json_object_get(json_object_get(after, "resources"), amount_lists[i]);
         bool removes = false;
         JSON_OBJECT_FOREACH (name, amount,
@@ -156,7 +157,7 @@ int model_check_resize(struct bytes before, struct bytes after, struct model_iss
     if (strcmp(model_qos_class(was), model_qos_class(is)) != 0)
         model_check_report(&checker, path, MODEL_REASON_INVALID,
                            "Pod QOS Class may not change as a result of resizing");
-    for (size_t l = 0; l < MODEL_COUNT(sized_lists); l++)
+    for (size_t l = 0; l < ARRAY_LENGTH(sized_lists); l++)
         has_same_containers =
             check_resized_list(&checker, was, is, sized_lists[l], path) && has_same_containers;
     model_pod_remove_sizes(was);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -21,14 +22,14 @@ static const struct model_schema_field condition_fields[] = {
     {.name = "type", .type = MODEL_TYPE_STRING},
 };
 static const struct model_schema_object schema_condition = {"Condition", condition_fields,
-                                                            MODEL_COUNT(condition_fields), NULL};
+                                                            ARRAY_LENGTH(condition_fields), NULL};
 static const struct model_schema_field balancer_fields[] = {{.name = "ingress"}};
 static const struct model_schema_object schema_balancer = {"LoadBalancerStatus", balancer_fields,
-                                                           MODEL_COUNT(balancer_fields), NULL};
+                                                           ARRAY_LENGTH(balancer_fields), NULL};
 static const struct model_schema_field error_fields[] = {
     {.name = "time"}, {.name = "message"}, {.name = "errorCode"}};
 static const struct model_schema_object schema_error = {"VolumeError", error_fields,
-                                                        MODEL_COUNT(error_fields), NULL};
+                                                        ARRAY_LENGTH(error_fields), NULL};
 static const struct model_schema_field status_fields[] = {
     {.name = "conditions",
      .type = MODEL_TYPE_OBJECT,
@@ -46,13 +47,13 @@ static const struct model_schema_field status_fields[] = {
     {.name = "loadBalancer", .type = MODEL_TYPE_OBJECT, .object = &schema_balancer},
 };
 static const struct model_schema_object schema_status = {"Status", status_fields,
-                                                         MODEL_COUNT(status_fields), NULL};
+                                                         ARRAY_LENGTH(status_fields), NULL};
 static const struct model_schema_field document_fields[] = {
     {.name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_meta},
     {.name = "status", .type = MODEL_TYPE_OBJECT, .object = &schema_status},
 };
 const struct model_schema_object model_schema_status_document = {
-    "StatusDocument", document_fields, MODEL_COUNT(document_fields), NULL};
+    "StatusDocument", document_fields, ARRAY_LENGTH(document_fields), NULL};
 
 /* ---- Scalars */
 

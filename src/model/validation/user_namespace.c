@@ -1,6 +1,7 @@
 /* Validates pods that run in a user namespace (hostUsers: false). */
 #include <string.h>
 
+#include "base/array.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "model/pod/volume_type.h"
@@ -65,7 +66,7 @@ void model_check_user_namespace(struct model_checker *checker, const json_t *spe
     static const char *const of_host[] = {"hostNetwork", "hostPID", "hostIPC"};
     if (!json_is_false(json_object_get(spec, "hostUsers")))
         return;
-    for (size_t i = 0; i < MODEL_COUNT(of_host); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(of_host); i++)
         if (json_is_true(json_object_get(spec, of_host[i])))
             model_check_report(checker, MODEL_PATH_KEY(path, of_host[i]), MODEL_REASON_FORBIDDEN,
                                "cannot be true when hostUsers is false");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -62,7 +63,7 @@ static const char *attribute_problem(const char *name, const char *value, enum t
         return "must be 64 lowercase hexadecimal digits";
     if (strcmp(name, "endpoint") == 0 && target_of(value) != TARGET_FILE)
         return "must start with https:// or http://";
-    for (size_t i = 0; i < MODEL_COUNT(known); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(known); i++)
         if (strcmp(name, known[i].name) == 0)
             return (known[i].targets & target) != 0 ? NULL : known[i].otherwise;
     return "is unknown; use url, sha256, include, exclude, endpoint, region or version";

@@ -2,6 +2,7 @@
  * supported. */
 #include <string.h>
 
+#include "base/array.h"
 #include "source.h"
 
 enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
@@ -37,7 +38,7 @@ static const char *problem_of(enum option_value wanted, const char *value)
                        value[strspn(value, "0123456789")] == '\0'
                    ? NULL
                    : "requires a number";
-    for (size_t i = 0; value != NULL && i < MODEL_COUNT(versions); i++)
+    for (size_t i = 0; value != NULL && i < ARRAY_LENGTH(versions); i++)
         if (strcmp(value, versions[i]) == 0)
             return NULL;
     return "must be 4, 4.0, 4.1 or 4.2: older versions need helper programs on the nodes";
@@ -46,7 +47,7 @@ static const char *problem_of(enum option_value wanted, const char *value)
 const char *model_nfs_option_problem(const char *option)
 {
     size_t length = strcspn(option, "=");
-    for (size_t i = 0; i < MODEL_COUNT(options); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(options); i++)
         if (strlen(options[i].name) == length && strncmp(options[i].name, option, length) == 0)
             return problem_of(options[i].value, option[length] == '=' ? option + length + 1 : NULL);
     return KNOWN_OPTIONS;

@@ -2,6 +2,7 @@
  * row in the table at the end. */
 #include <string.h>
 
+#include "base/array.h"
 #include "decode/value_sources.h"
 #include "encoding/json/json.h"
 #include "model/pod/huge_pages.h"
@@ -68,7 +69,7 @@ void model_check_persistent_volume_claim_template(struct model_checker *checker,
 {
     static const char *const sources[] = {"dataSource", "dataSourceRef"};
     const json_t *spec = json_object_get(object, "spec");
-    for (size_t i = 0; i < MODEL_COUNT(sources); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sources); i++)
         if (json_object_get(spec, sources[i]) != NULL)
             model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), sources[i]),
                                MODEL_REASON_NOT_SUPPORTED,

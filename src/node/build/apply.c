@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apply.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -160,10 +161,9 @@ static json_int_t duration_ns_of(const char *text)
     while (*text != '\0' && strcmp(text, "0") != 0) {
         size_t digits = strspn(text, "0123456789.");
         size_t i = 0;
-        while (i < sizeof(units) / sizeof(units[0]) &&
-               !string_has_prefix(text + digits, units[i].name))
+        while (i < ARRAY_LENGTH(units) && !string_has_prefix(text + digits, units[i].name))
             i++;
-        if (digits == 0 || i == sizeof(units) / sizeof(units[0]))
+        if (digits == 0 || i == ARRAY_LENGTH(units))
             return -1;
         duration_ns += strtod(text, NULL) * units[i].ns;
         text += digits + strlen(units[i].name);
@@ -179,7 +179,7 @@ static int add_check_options(json_t *check, const struct dockerfile_instruction 
                                                {"timeout", "Timeout"},
                                                {"start-period", "StartPeriod"},
                                                {"start-interval", "StartInterval"}};
-    for (size_t i = 0; i < sizeof(durations) / sizeof(durations[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(durations); i++) {
         const char *text = dockerfile_flag(instruction, durations[i][0]);
         json_int_t duration_ns = text != NULL ? duration_ns_of(text) : 0;
         if (duration_ns != 0 && duration_ns < 1000000)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "apply.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -36,7 +37,7 @@ static const struct option {
     {"required", "required", SECRET, true}, {"env", "env", SECRET, false},
     {"size", "size", TMPFS, false},
 };
-#define OPTIONS_COUNT (sizeof(options) / sizeof(options[0]))
+#define OPTIONS_COUNT ARRAY_LENGTH(options)
 
 /* ---- Syntax */
 

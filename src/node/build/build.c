@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "build/builder.h"
 #include "build_internal.h"
@@ -51,7 +52,7 @@ static int open_work(struct build *build, struct error *error)
     if (build->work_fd < 0)
         return error_set_errno(error, errno, "%s", build->work_dir);
     mounts_expire(build);
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(directories); i++)
         if (mkdirat(build->work_fd, directories[i], 0755) < 0)
             return error_set_errno(error, errno, "%s/%s", build->work_dir, directories[i]);
     return 0;

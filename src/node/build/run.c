@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -118,7 +119,7 @@ int runner_new(struct build *build, struct runner **ret_runner, struct error *er
     buf_auto_t data_dir = BUF_INIT;
     runner->build = build;
     ASSERT(uv_loop_init(&runner->loop) == 0);
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(numbers); i++) {
         ASSERT(uv_signal_init(&runner->loop, &runner->signals[i]) == 0);
         runner->signals[i].data = runner;
         uv_signal_start(&runner->signals[i], on_signal, numbers[i]);
@@ -157,7 +158,7 @@ void runner_free(struct runner *runner)
             uv_run(&runner->loop, UV_RUN_ONCE);
         runtime_close(runner->runtime);
     }
-    for (size_t i = 0; i < sizeof(runner->signals) / sizeof(runner->signals[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(runner->signals); i++)
         uv_close((uv_handle_t *)&runner->signals[i], NULL);
     while (uv_run(&runner->loop, UV_RUN_DEFAULT) != 0)
         ;

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "files.h"
 #include "os/file.h"
 
@@ -26,7 +27,7 @@ int stubs_find(const struct build *build, const struct step *step, const struct 
     struct source root;
     if (source_open(build, tree, &root, error) < 0)
         return -1;
-    for (size_t i = 0; i < sizeof(standard) / sizeof(standard[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(standard); i++)
         add_missing(root.fd, standard[i], stubs);
     for (size_t i = 0; i < step->mounts_count; i++)
         if (step->mounts[i].target != NULL)

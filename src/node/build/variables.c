@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -19,7 +20,7 @@ static const char *const proxies[][2] = {{"HTTP_PROXY", "http_proxy"},
                                          {"FTP_PROXY", "ftp_proxy"},
                                          {"NO_PROXY", "no_proxy"},
                                          {"ALL_PROXY", "all_proxy"}};
-#define PROXIES_COUNT (sizeof(proxies) / sizeof(proxies[0]))
+#define PROXIES_COUNT ARRAY_LENGTH(proxies)
 
 bool scope_is_proxy(const char *name)
 {
@@ -112,7 +113,7 @@ json_t *scope_predefined(const struct build *build, const char *target)
         {"TARGETOS", "linux"},       {"TARGETARCH", ARCHITECTURE}, {"TARGETVARIANT", ""},
         {"TARGETOSVERSION", ""}};
     json_t *variables = json_pack("{s:s}", "TARGETSTAGE", target[0] != '\0' ? target : "default");
-    for (size_t i = 0; i < sizeof(predefined) / sizeof(predefined[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(predefined); i++)
         json_object_set_new(variables, predefined[i][0], json_string(predefined[i][1]));
     json_object_update_existing(variables, build->options->arguments);
     return variables;

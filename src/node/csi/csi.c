@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/memory.h"
@@ -92,7 +93,7 @@ static const char *served_path(const char *dir, const char *name, struct buf *pa
 int csi_serve(struct csi *csi, struct error *error)
 {
     buf_auto_t path = BUF_INIT;
-    for (size_t i = 0; i < sizeof(served_dirs) / sizeof(served_dirs[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(served_dirs); i++)
         if (mkdir(served_path(csi->options.dir, served_dirs[i], &path), 0750) < 0 &&
             errno != EEXIST)
             return error_set_errno(error, errno, "cannot create %s", buf_text(&path));
@@ -142,6 +143,6 @@ void csi_purge(const char *dir, const char *owner)
     csi_records_each(dir, owner, detach_point, NULL);
     if (grpc_is_served(served_path(dir, "device-plugins/kubelet.sock", &path)))
         return; /* The directories are those of a kubelet or of another agent. */
-    for (size_t i = 0; i < sizeof(served_dirs) / sizeof(served_dirs[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(served_dirs); i++)
         (void)rmdir(served_path(dir, served_dirs[i], &path));
 }

@@ -12,6 +12,7 @@
 
 #include <sodium.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -149,7 +150,7 @@ static bool is_network_type(const char *type)
 {
     static const char *const types[] = {"nfs",  "nfs4",   "cifs",   "smb3",
                                         "ceph", "lustre", "beegfs", "fuse"};
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(types); i++)
         if (strcmp(type, types[i]) == 0)
             return true;
     return string_has_prefix(type, "fuse.");

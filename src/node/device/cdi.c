@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -77,7 +78,7 @@ static void mark_aliases(struct device_kind *kind)
     static bool (*const rules[])(const struct device *,
                                  const struct device *) = {is_second_name, is_parent, is_group};
     const struct device *end = kind->items + kind->count;
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rules); i++)
         for (struct device *device = kind->items; device < end; device++)
             for (const struct device *other = kind->items; other < end && !device->is_alias;
                  other++)
@@ -192,7 +193,7 @@ void device_find_cdi(struct device_table *table, const char *root)
     /* Generated specs in /run/cdi take precedence over static ones in /etc/cdi (SPEC.md). */
     static const char *const dirs[] = {"/run/cdi", "/etc/cdi"};
     char path[DEVICE_PATH_BYTES_MAX];
-    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(dirs); i++) {
         MEM_AUTO struct dirent **entries = NULL;
         TEXT_FORMAT(path, "%s%s", root, dirs[i]);
         int count = scandir(path, &entries, is_spec, alphasort);

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/integer.h"
 #include "base/json_foreach.h"
@@ -148,7 +149,7 @@ int cdi_add_edits(struct arena *arena, struct device_edits *edits, const char *r
                  {"hooks", read_hook},
                  {"additionalGids", read_group}};
     const struct cdi_reader reader = {arena, edits, root, error};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_ARRAY_FOREACH (item, json_object_get(json, lists[i].key)) {
             if (lists[i].read(&reader, item) < 0)
                 return -1;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "internal.h"
@@ -38,7 +39,7 @@ const char *nvidia_find_libraries(const char *root, const char *version, bool *r
     const char *found = NULL;
     char path[DEVICE_PATH_BYTES_MAX];
     *ret_matches = false;
-    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]) && !*ret_matches; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(dirs) && !*ret_matches; i++) {
         TEXT_FORMAT(path, "%s%s/libcuda.so.%s", root, dirs[i], version);
         *ret_matches = access(path, R_OK) == 0;
         TEXT_FORMAT(path, "%s%s/libcuda.so.1", root, dirs[i]);
@@ -101,7 +102,7 @@ static void add_libraries(const struct driver_dir *dir)
     add_matches(dir, "libnv*.so*", add_library);
     /* Triton links with libcuda.so, which some hosts have only with the development files. */
     TEXT_FORMAT(cuda, "libcuda.so.%s", dir->table->driver_version);
-    for (size_t i = 0; i < sizeof(cuda_names) / sizeof(cuda_names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cuda_names); i++)
         add_host_file(dir, cuda,
                       (struct runtime_file){.target = cuda_names[i], .is_library = true});
 }
@@ -113,7 +114,7 @@ static void add_firmware(struct driver_dir dir)
     const char *version = dir.table->driver_version;
     struct utsname system;
     uname(&system);
-    for (size_t i = 0; i < sizeof(bases) / sizeof(bases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(bases); i++) {
         dir.path = device_format(dir.table, "%s/nvidia/%s", bases[i], version);
         add_matches(&dir, "gsp*.bin", add_in_place);
         dir.path = device_format(dir.table, "%s/%s/nvidia/%s", bases[i], system.release, version);
@@ -135,6 +136,6 @@ void nvidia_add_files(struct device_table *table, struct device_edits *edits, co
     const struct driver_dir top = {table, edits, root, ""};
     add_libraries(&(struct driver_dir){table, edits, root, dir});
     add_firmware(top);
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         add_in_place(&top, paths[i]);
 }

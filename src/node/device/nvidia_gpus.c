@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -148,7 +149,7 @@ static void parse_smi_line(const char *line, struct device_gpu *gpu)
                                            "GPU requires reset"};
     char columns[4][32];
     bool is_failure = false;
-    for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(failures); i++)
         is_failure = is_failure || strstr(line, failures[i]) != NULL;
     const bool is_row = sscanf(line, "%*[^,], %31[^,], %31[^,], %31[^,], %31s", columns[0],
                                columns[1], columns[2], columns[3]) == 4;

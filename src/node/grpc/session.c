@@ -5,6 +5,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -251,7 +252,7 @@ struct grpc_session *grpc_session_new_client(const char *authority, const char *
     struct stream *stream = &session->streams[0];
     put_message(stream, request);
     stream->id = nghttp2_submit_request(
-        session->h2, NULL, fields, sizeof(fields) / sizeof(fields[0]),
+        session->h2, NULL, fields, ARRAY_LENGTH(fields),
         &(nghttp2_data_provider){{.ptr = &stream->unsent}, on_send_data}, stream);
     ASSERT(stream->id > 0);
     return session;

@@ -2,6 +2,7 @@
  * the domains of a VPN and multicast DNS on macOS. The resolver's own timeouts apply. */
 #include <netdb.h>
 
+#include "base/array.h"
 #include "connection.h"
 #include "os/sockaddr.h"
 
@@ -17,7 +18,7 @@ int lookup(const char *host, const struct wait_limits *wait_limits,
     if (status != 0 && status != EAI_NONAME)
         return error_set(error, ERROR_UNAVAILABLE, "cannot resolve \"%s\": %s", host,
                          gai_strerror(status));
-    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(families); i++)
         for (const struct addrinfo *node = found; node != NULL; node = node->ai_next)
             if (node->ai_family == families[i] && count < LOOKUP_ADDRESSES_MAX)
                 addresses[count++] = sockaddr_to_address(node->ai_addr);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <zlib.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "connection.h"
@@ -48,7 +49,7 @@ static void load_roots(struct http_tls *tls)
         tls->has_roots = SSL_CTX_load_verify_file(tls->context, named) == 1;
         return;
     }
-    for (size_t i = 0; i < sizeof(roots_files) / sizeof(roots_files[0]) && !tls->has_roots; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(roots_files) && !tls->has_roots; i++)
         tls->has_roots = SSL_CTX_load_verify_file(tls->context, roots_files[i]) == 1;
     if (!tls->has_roots)
         load_embedded_roots(tls);

@@ -7,6 +7,7 @@
 #include <netlink/attr.h>
 #include <netlink/msg.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "nft.h"
 #include "os/file.h"
@@ -138,7 +139,7 @@ void firewall_advise(const struct firewall_survey *survey, unsigned traffic, str
     buf_auto_t line = BUF_INIT;
     bool needs_install = false;
     for (size_t i = 0; i < survey->chains_count; i++)
-        for (size_t j = 0; j < sizeof(advised_rules) / sizeof(advised_rules[0]); j++) {
+        for (size_t j = 0; j < ARRAY_LENGTH(advised_rules); j++) {
             const struct firewall_chain *chain = &survey->chains[i];
             const struct advised_rule *rule = &advised_rules[j];
             if ((traffic & rule->traffic) == 0 ||

@@ -39,6 +39,7 @@
 #include <linux/netfilter_ipv4.h>
 
 #include "base/address_scope.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "network/metadata.h"
 #include "nft.h"
@@ -114,7 +115,7 @@ static void drop_ports(struct nft *nft, const char *chain, uint16_t gossip_port)
                  {IPPROTO_UDP, gossip_port},
                  {IPPROTO_UDP, PODNET_TUNNEL_PORT},
                  {IPPROTO_UDP, PODNET_WIREGUARD_PORT}};
-    for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(ports); i++) {
         nft_rule_begin(nft, chain);
         nft_match_port(nft, ports[i].protocol, ports[i].port);
         end_rule(nft, NF_DROP, NULL);
@@ -161,7 +162,7 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
     static const char *const inputs[] = {PODNET_LINK_PREFIX, "lo"};
     static const char *const sets[] = {"pods", "nodes"};
-    for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(protocols); i++) {
         nft_rule_begin(nft, "guard-input");
         nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
         nft_match_port(nft, protocols[i], podnet->dns_port);
@@ -170,12 +171,12 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     nft_rule_begin(nft, "dns-clients");
     nft_mark_connection(nft, PODNET_CONNECTION_MARK);
     nft_rule_end(nft);
-    for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(inputs); i++) {
         nft_rule_begin(nft, "dns-clients");
         nft_match_input(nft, inputs[i]);
         end_rule(nft, NFT_RETURN, NULL);
     }
-    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(sets); i++) {
         nft_rule_begin(nft, "dns-clients");
         nft_load_address(nft, NFT_SOURCE, 0);
         nft_match_set(nft, sets[i], 0, true);
@@ -292,7 +293,7 @@ int podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowe
 
 void podnet_put_guard(const struct podnet *podnet, struct nft *nft)
 {
-    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
         nft_chain(nft, &chains[i]);
     put_metadata(podnet, nft);
     put_prerouting(podnet, nft);

@@ -5,12 +5,13 @@
 #include <net/if.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "os/sockaddr.h"
 
 static bool is_external_interface(const struct ifaddrs *entry)
 {
     static const char *const internal[] = {"shoal", "wgshoal", "docker", "virbr", "podman"};
-    for (size_t i = 0; i < sizeof(internal) / sizeof(internal[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(internal); i++)
         if (strncmp(entry->ifa_name, internal[i], strlen(internal[i])) == 0)
             return false;
     /* Docker names the bridge of a network after the first 12 digits of its ID. */

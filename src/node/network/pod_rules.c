@@ -44,6 +44,7 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/memory.h"
 #include "nft.h"
@@ -141,7 +142,7 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
 {
     const uint32_t reserved_ports[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT,
                                        PODNET_WIREGUARD_PORT};
-    const size_t count = sizeof(reserved_ports) / sizeof(reserved_ports[0]);
+    const size_t count = ARRAY_LENGTH(reserved_ports);
     uint32_t longest = 0;
     uint16_t first = 0, last = 0;
     for (size_t i = 0; i < count; i++) {
@@ -370,7 +371,7 @@ static void begin_table(struct nft *nft, const char *name)
     nft_init(nft, name);
     nft_table_delete(nft);
     nft_table(nft);
-    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sets); i++)
         nft_set(nft, &sets[i]);
     nft_counter(nft, "tried");
     nft_counter(nft, "left");
@@ -392,7 +393,7 @@ static void add_backup_table(struct podnet *podnet, char name[static BACKUP_NAME
     struct error ignored = ERROR_INIT; /* On failure, the update proceeds without this table. */
     snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
-    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
         if (chains[i].hook == NF_INET_POST_ROUTING)
             nft_chain(&nft, &chains[i]);
     put_postrouting(podnet, &nft);
@@ -415,7 +416,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     struct nft nft;
     add_backup_table(podnet, name);
     begin_table(&nft, podnet->name);
-    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
         nft_chain(&nft, &chains[i]);
     podnet_redirect_dns(&nft, "published", podnet_gateway_ip(podnet), podnet->dns_port);
     put_published(&nft);

@@ -15,6 +15,7 @@
 #include <netlink/msg.h>
 #include <netlink/route/link.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "os/file.h"
 #include "podnet_internal.h"
@@ -61,7 +62,7 @@ static int filter_own_events(struct nl_sock *events, const struct nl_sock *sourc
         BPF_STMT(BPF_RET | BPF_K, 0),
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
     };
-    const struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
+    const struct sock_fprog filter = {.len = ARRAY_LENGTH(code), .filter = code};
     if (setsockopt(nl_socket_get_fd(events), SOL_SOCKET, SO_ATTACH_FILTER, &filter,
                    sizeof(filter)) < 0)
         return error_set_errno(error, errno, "cannot watch for network changes");
@@ -85,8 +86,8 @@ int podnet_open_watch(struct podnet *podnet, struct error *error)
     if (podnet->watch_fd < 0)
         return error_set_errno(error, errno,
                                "cannot create an epoll instance to watch for network changes");
-    if (subscribe(&podnet->network_events, NETLINK_ROUTE, network,
-                  sizeof(network) / sizeof(network[0]), error) < 0 ||
+    if (subscribe(&podnet->network_events, NETLINK_ROUTE, network, ARRAY_LENGTH(network), error) <
+            0 ||
         filter_own_events(podnet->network_events, podnet->floating_socket, error) < 0 ||
         add_to_set(podnet, podnet->network_events, error) < 0)
         return -1;

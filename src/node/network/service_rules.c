@@ -41,6 +41,7 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/array.h"
 #include "network/holding.h"
 #include "nft.h"
 #include "podnet_internal.h"
@@ -56,7 +57,7 @@
 static const struct {
     uint32_t backends_max, buckets;
 } spreads[] = {{1, 1}, {4, 16}, {32, 128}, {UINT32_MAX, 1024}};
-#define SPREADS_COUNT (sizeof(spreads) / sizeof(spreads[0]))
+#define SPREADS_COUNT ARRAY_LENGTH(spreads)
 /* Added to the bucket numbers of frontends with client IP affinity. */
 #define STICKY_OFFSET 4096u
 
@@ -322,7 +323,7 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
     podnet_check_source(podnet, nft, "node");
     put_hold(podnet, nft, "virtual", queue_rule);
     put_hold(podnet, nft, "node", queue_rule);
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         put_spreads(nft, names[i]);
     put_jumps(podnet, nft, "prerouting", PODNET_LINK_PREFIX);
     put_jumps(podnet, nft, "output", NULL);
@@ -449,7 +450,7 @@ static int write_services_table(struct podnet *podnet, enum queue_rule queue_rul
     nft_set(&nft, &held_set);
     podnet_put_affinity_maps(&nft);
     podnet_put_source_sets(&nft);
-    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
         nft_chain(&nft, &chains[i]);
     put_rules(podnet, &nft, queue_rule);
     for (size_t i = 0; i < podnet->frontends_count; i++) {

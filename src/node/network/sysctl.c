@@ -7,6 +7,7 @@
 
 #include <netlink/route/link.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/text.h"
@@ -170,7 +171,7 @@ int podnet_restrict_link(const char *link, struct error *error)
          * link-local address. */
         {"ipv6", "disable_ipv6", "1"},
     };
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         if (podnet_sysctl(settings[i].family, link, settings[i].name, settings[i].value, error) ==
             0)
             continue;

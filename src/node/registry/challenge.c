@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
+
 /* RFC 9110 5.6.2 */
 static bool is_token_char(char c)
 {
@@ -41,7 +43,7 @@ static void keep(struct challenge *challenge, const char *name, size_t name_byte
         char *text;
     } fields[] = {
         {"realm", challenge->realm}, {"service", challenge->service}, {"scope", challenge->scope}};
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         if (strlen(fields[i].name) == name_bytes &&
             strncasecmp(fields[i].name, name, name_bytes) == 0)
             memcpy(fields[i].text, value, strlen(value) + 1);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "endpoint.h"
@@ -197,7 +198,7 @@ void client_put_endpoint(struct buf *request, const struct http_url *url, bool l
     buf_append(request, url, sizeof(*url));
     buf_append(request, &listed, sizeof(listed));
     buf_append(request, &tls->skip_verify, sizeof(tls->skip_verify));
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++)
         worker_put_string(request, strings[i]);
 }
 

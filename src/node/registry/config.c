@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -60,7 +61,7 @@ static int check(const json_t *object, const char *pattern, struct error *error)
     JSON_OBJECT_FOREACH (key, value, (json_t *)(uintptr_t)object) {
         const struct rule *found = NULL;
         char path[64];
-        for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]) && found == NULL; i++) {
+        for (size_t i = 0; i < ARRAY_LENGTH(rules) && found == NULL; i++) {
             size_t pattern_bytes = strlen(pattern);
             const char *last = rules[i].path + pattern_bytes;
             if (strncmp(rules[i].path, pattern, pattern_bytes) == 0 && strchr(last, '.') == NULL &&

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -86,7 +87,7 @@ int endpoint_explain(struct http_exchange *exchange, const char *authority, stru
     int status = http_status(exchange);
     enum error_code code = status >= 500 ? ERROR_UNAVAILABLE : ERROR_CORRUPT;
     const char *text = "sent an unexpected response";
-    for (size_t i = 0; i < sizeof(meanings) / sizeof(meanings[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(meanings); i++)
         if (meanings[i].status == status) {
             code = meanings[i].code;
             text = meanings[i].text;

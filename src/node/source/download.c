@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
@@ -48,7 +49,7 @@ static int read_secret(struct source *source, struct error *error)
                                        "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"};
     const json_t *data = source->options->secret;
     buf_auto_t text = BUF_INIT;
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
         base64_decode(field_text(data, keys[i]), &text);
         const char *value = buf_text(&text);
         size_t length = 0;

@@ -9,6 +9,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/array.h"
+
 /* OpenSSL's security level 2, the minimum that the ingress proxy accepts. */
 #define SECURITY_BITS_MIN 112
 /* Maximum key size, as in Go's crypto/tls. Signing with a larger RSA key takes too long. */
@@ -23,7 +25,7 @@ static char passphrase[] = ""; /* Keeps OpenSSL from prompting on the terminal. 
 static const char *key_type(const EVP_PKEY *public_key)
 {
     static const char *const types[] = {"RSA", "RSA-PSS", "EC", "ED25519", "ED448"};
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) && public_key != NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(types) && public_key != NULL; i++)
         if (EVP_PKEY_is_a(public_key, types[i]))
             return types[i];
     return NULL;

@@ -5,6 +5,7 @@
 
 #include <linux/filter.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/integer.h"
 #include "net_internal.h"
@@ -30,7 +31,7 @@ int net_block_subnet(struct net *net, const struct address *subnet, uint8_t pref
         BPF_STMT(BPF_RET | BPF_K, PASS),
         BPF_STMT(BPF_RET | BPF_K, 0),
     };
-    struct sock_fprog program = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
+    struct sock_fprog program = {.len = ARRAY_LENGTH(code), .filter = code};
     int fds[2] = {udp_fd(net), -1};
     (void)uv_fileno((uv_handle_t *)&net->listener, &fds[1]);
     for (size_t i = 0; i < 2; i++)

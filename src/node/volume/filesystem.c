@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
 #include "filesystem_internal.h"
@@ -92,7 +93,7 @@ static bool visit_directory(void *context, int parent_fd, const char *name)
 
 static void search_links(int volumes_fd, void (*visit)(struct link_search *, int), void *context)
 {
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         struct link_search search = {volumes_fd, visit, {.role = places[i].role}, context};
         volume_each_entry(volumes_fd, places[i].parent, visit_directory, &search);
     }

@@ -17,13 +17,13 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "os/file.h"
 #include "worker_internal.h"
 
 #define WORKER_ID        64209 /* The user and group. The proxies have the two before it. */
 #define MEMORY_BYTES_MAX ((rlim_t)4 << 30) /* Address space, of which a thread reserves 72 MiB. */
 #define ETC_BYTES_MAX    ((size_t)64 << 20)
-#define COUNT_OF(array)  (sizeof(array) / sizeof((array)[0]))
 
 /* What it takes to create the files of any user. Devices would need CAP_MKNOD. */
 #define FILE_CAPABILITIES                                                                          \
@@ -183,12 +183,12 @@ static int allow_calls(scmp_filter_ctx filter, const int *calls, size_t count)
 
 static int add_rules(scmp_filter_ctx filter, enum worker_access access)
 {
-    int result = allow_calls(filter, basic_calls, COUNT_OF(basic_calls));
+    int result = allow_calls(filter, basic_calls, ARRAY_LENGTH(basic_calls));
     if (result == 0 && access == WORKER_ACCESS_DIRECTORY)
-        result = allow_calls(filter, directory_calls, COUNT_OF(directory_calls));
+        result = allow_calls(filter, directory_calls, ARRAY_LENGTH(directory_calls));
     if (result == 0 && access == WORKER_ACCESS_NETWORK)
-        result = allow_calls(filter, network_calls, COUNT_OF(network_calls));
-    for (size_t i = 0; result == 0 && i < COUNT_OF(conditional_calls); i++)
+        result = allow_calls(filter, network_calls, ARRAY_LENGTH(network_calls));
+    for (size_t i = 0; result == 0 && i < ARRAY_LENGTH(conditional_calls); i++)
         if (conditional_calls[i].access == ANY_ACCESS || conditional_calls[i].access == (int)access)
             result = seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, conditional_calls[i].call, 1,
                                             &conditional_calls[i].condition);

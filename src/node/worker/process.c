@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "os/file.h"
@@ -20,7 +21,7 @@ static bool is_inherited(const char *variable, enum worker_access access)
     static const char *const network[] = {
         "HTTP_PROXY=", "http_proxy=", "HTTPS_PROXY=",  "https_proxy=",
         "NO_PROXY=",   "no_proxy=",   "SSL_CERT_FILE="};
-    for (size_t i = 0; i < sizeof(network) / sizeof(network[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(network); i++)
         if (string_has_prefix(variable, network[i]))
             return access == WORKER_ACCESS_NETWORK;
     return string_has_prefix(variable, "UBSAN_OPTIONS=");

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -31,7 +32,7 @@ static int rank_of(const char *phase)
         const char *phase;
         int rank;
     } ranks[] = {{"Pending", 0}, {"Running", 1}, {"Succeeded", 2}, {"Failed", 2}};
-    for (size_t i = 0; i < sizeof(ranks) / sizeof(ranks[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(ranks); i++)
         if (strcmp(phase, ranks[i].phase) == 0)
             return ranks[i].rank;
     return -1;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -173,7 +174,7 @@ static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_c
     uint32_t number = (uint32_t)prng_below(prng, sim->workloads_count);
     bool scales = prng_below(prng, 3) == 0;
     uint32_t replicas = (uint32_t)prng_between(prng, 1, 8);
-    const char *strategy = strategies[prng_below(prng, sizeof(strategies) / sizeof(strategies[0]))];
+    const char *strategy = strategies[prng_below(prng, ARRAY_LENGTH(strategies))];
     const struct store_object *object = core_get(core, sim->workloads[number].key);
     if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return false;

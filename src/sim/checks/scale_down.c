@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "race.h"
 
@@ -179,7 +180,7 @@ void check_scale_down(struct sim *sim)
     struct prng *prng = &shrink.race.prng;
     if (!race_begin(&shrink.race))
         return;
-    shrink.kind = prng_below(prng, sizeof(shrinking_kinds) / sizeof(shrinking_kinds[0]));
+    shrink.kind = prng_below(prng, ARRAY_LENGTH(shrinking_kinds));
     for (int i = 0; i < SHRINK_ROUNDS; i++) {
         if (!scale_up(&shrink))
             return;

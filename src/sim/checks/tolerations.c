@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "sim_internal.h"
 
@@ -195,7 +196,7 @@ void check_waits(struct sim *sim)
                                                       check_finished_pod};
     pass(sim, 2 * SLACK_MS);
     delete_at(sim, &sim->nodes[0], "cronjobs.batch/default/f");
-    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(checks); i++)
         if (sim->options.nodes > 1 && !sim->result->broken)
             checks[i](sim);
 }

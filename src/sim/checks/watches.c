@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -47,7 +48,7 @@ static const struct {
     {"/apis/apps/v1/namespaces/default/deployments", "", true},
     {"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", "", false},
 };
-#define INFORMERS_COUNT (sizeof(collections) / sizeof(collections[0]))
+#define INFORMERS_COUNT ARRAY_LENGTH(collections)
 
 /* The serial numbers that one ConfigMap has had on one node, starting with ABSENT. */
 struct history {
@@ -152,7 +153,7 @@ static const char *find_difference(const json_t *a, const json_t *b)
                                         "status.replicas",
                                         "status.readyReplicas",
                                         "status.updatedReplicas"};
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         if (field_at(a, paths[i]) != field_at(b, paths[i]) &&
             !json_equal(field_at(a, paths[i]), field_at(b, paths[i])))
             return paths[i];

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "sim_internal.h"
 
@@ -92,7 +93,7 @@ static void set_clock(struct sim *sim, struct sim_node *node, int64_t error_ms)
 static void one_is_wrong(struct sim *sim, struct sim_node *node, struct prng *prng)
 {
     uint64_t before_hlc = core_hlc(node->core);
-    set_clock(sim, node, errors_ms[prng_below(prng, sizeof(errors_ms) / sizeof(errors_ms[0]))]);
+    set_clock(sim, node, errors_ms[prng_below(prng, ARRAY_LENGTH(errors_ms))]);
     if (prng_below(prng, 2) == 0) {
         sim_trace(sim, "m%u starts with that clock", node->index);
         node_kill_agent(sim, node);

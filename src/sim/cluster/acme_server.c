@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -273,7 +274,7 @@ static json_t *serve(struct request *request, const char *path)
         request->name_index = strtoul(end + 1, NULL, 10);
     }
     request->order = json_array_get(request->server->orders, request->order_index);
-    for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(resources); i++)
         if (strncmp(path, resources[i].kind, kind_bytes) == 0)
             return resources[i].serve(request);
     return NULL;

@@ -1,6 +1,7 @@
 /* The users of the `--edits` mode. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "checks/eligibility.h"
@@ -12,7 +13,7 @@
 #define BURST_WRITES     12
 #define STRATEGIES_COUNT 6
 
-#define ONE_OF(sim, items) (items)[below(sim, sizeof(items) / sizeof((items)[0]))]
+#define ONE_OF(sim, items) (items)[below(sim, ARRAY_LENGTH(items))]
 #define NODE_TERMS(terms)                                                                          \
     "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "                   \
     "{nodeSelectorTerms: [" terms "]}}}, "

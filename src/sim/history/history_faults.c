@@ -1,6 +1,7 @@
 /* Runs the `--history` mode: one fault after another, while the clients write. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -77,7 +78,7 @@ static void begin_fault(struct history *history, uint64_t for_ms)
         SIM_FAULT_BRIDGE,    SIM_FAULT_STALL,     SIM_FAULT_CRASH,     SIM_FAULT_POWER};
     struct sim *sim = history->sim;
     struct sim_node *node = &sim->nodes[prng_below(&history->prng, history->joined_count)];
-    const enum sim_fault kind = kinds[prng_below(&history->prng, sizeof(kinds) / sizeof(kinds[0]))];
+    const enum sim_fault kind = kinds[prng_below(&history->prng, ARRAY_LENGTH(kinds))];
     if (!sim_has_fault(sim, kind) || history->joined_count == 1)
         return;
     sim->result->faults++;

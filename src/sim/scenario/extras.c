@@ -1,6 +1,7 @@
 #include "extras.h"
 
 #include "apps.h"
+#include "base/array.h"
 #include "base/memory.h"
 
 /* Numbers of the workloads that are deleted, and that have a node selector. */
@@ -56,7 +57,7 @@ uint32_t extras_mark_nodes(struct sim *sim, bool *marked, uint32_t count_max)
 {
     static kind_fn *const kinds[] = {statefulset_has, volumes_has, jobs_has, affinity_has};
     uint32_t count = 0;
-    for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]) && count < count_max; k++)
+    for (size_t k = 0; k < ARRAY_LENGTH(kinds) && count < count_max; k++)
         for (uint32_t i = 0; i < sim->options.nodes; i++)
             if (runs_kind(&sim->nodes[i], kinds[k])) {
                 count += !marked[i];

@@ -8,6 +8,7 @@
 
 #include "absences.h"
 #include "apps.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "stats.h"
@@ -177,7 +178,7 @@ static const struct {
     [SCRIPT_ALL_DEAD] = {"all-dead", true},    [SCRIPT_RESTART_SEEN] = {"restart-seen", true},
     [SCRIPT_DELIVERED] = {"delivered", false}, [SCRIPT_SETTLED] = {"settled", false},
 };
-#define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
+#define CONDITIONS_COUNT ARRAY_LENGTH(conditions)
 
 static void read_await(struct reader *reader)
 {
@@ -340,7 +341,7 @@ static const struct {
     {"repeat", SCRIPT_REPEAT, read_repeat},
     {"end", SCRIPT_END, read_end},
 };
-#define VERBS_COUNT (sizeof(verbs) / sizeof(verbs[0]))
+#define VERBS_COUNT ARRAY_LENGTH(verbs)
 
 static void read_statement(struct reader *reader)
 {

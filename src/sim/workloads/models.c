@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -129,7 +130,7 @@ struct watched_pods {
 static void add_watched(void *context, const struct pod_watch *watch)
 {
     struct watched_pods *pods = context;
-    if (pods->count < sizeof(pods->items) / sizeof(pods->items[0]))
+    if (pods->count < ARRAY_LENGTH(pods->items))
         pods->items[pods->count++] = *watch;
 }
 

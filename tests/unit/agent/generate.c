@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
@@ -27,7 +28,7 @@ static json_t *pick(struct prng *prng, const char *const *texts, size_t count)
 {
     return json_string(texts[prng_below(prng, count)]);
 }
-#define PICK(prng, texts) pick((prng), (texts), sizeof(texts) / sizeof((texts)[0]))
+#define PICK(prng, texts) pick((prng), (texts), ARRAY_LENGTH(texts))
 
 static json_t *repeated(const char *before, char c, size_t count)
 {
@@ -278,7 +279,7 @@ static const struct {
 static void thin_out(struct prng *prng, json_t *made)
 {
     static const char *const rare[] = {"resizePolicy", "recursiveReadOnly", "appArmorProfile"};
-    for (size_t i = 0; i < sizeof(rare) / sizeof(rare[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rare); i++)
         if (json_object_get(made, rare[i]) != NULL && chance(prng, 70))
             json_object_del(made, rare[i]);
     if (json_object_get(made, "containers") != NULL && chance(prng, 80))
@@ -300,7 +301,7 @@ static json_t *object(struct prng *prng, const struct model_schema_object *schem
                             : field->shape == MODEL_SHAPE_MAP ? map(prng, schema, field)
                                                               : single(prng, schema, field));
     }
-    for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(choices); i++)
         if (strcmp(choices[i].type, schema->name) == 0)
             keep_one(prng, made, choices[i].fields);
     if (deep && json_object_get(made, "path") != NULL && chance(prng, 80)) /* They must differ. */

@@ -8,6 +8,7 @@
 
 #include "agent_internal.h"
 #include "api/audit.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "listeners/audit_log.h"
 #include "listeners/listeners_internal.h"
@@ -168,8 +169,7 @@ int main(void)
     tcase_add_test(tcase, files_stay_within_the_budget_and_each_log_has_its_share);
     tcase_add_test(tcase, a_stalled_disk_does_not_block_the_loop);
     tcase_add_test(tcase, records_wait_while_writes_fail);
-    tcase_add_loop_test(tcase, a_flood_displaces_only_its_own_records, 0,
-                        4 * sizeof(floods) / sizeof(floods[0]));
+    tcase_add_loop_test(tcase, a_flood_displaces_only_its_own_records, 0, 4 * ARRAY_LENGTH(floods));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "builds/builds_internal.h"
 #include "jobs.h"
@@ -61,7 +62,7 @@ int main(void)
     Suite *suite = suite_create("agent/builder_process");
     TCase *tcase = tcase_create("builder_process");
     tcase_add_loop_test(tcase, a_root_builder_of_a_namespace_is_a_problem_of_the_node, 0,
-                        sizeof(rows) / sizeof(rows[0]));
+                        ARRAY_LENGTH(rows));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "format/config.h"
@@ -156,7 +157,7 @@ START_TEST(a_high_ulimit_requires_a_capability)
     ck_assert(container->rlimits[1].resource == RLIMIT_STACK &&
               container->rlimits[1].hard == RLIM_INFINITY);
     podspec_free(podspec);
-    for (size_t i = 0; i < sizeof(denied) / sizeof(denied[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(denied); i++) {
         podspec_free(translate(denied[i], ""));
         ck_assert_msg(failure.code == ERROR_INVALID, "%s", denied[i]);
     }
@@ -229,15 +230,14 @@ int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
     TCase *tcase = tcase_create("compose_settings");
-    tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0,
-                        sizeof(checks) / sizeof(checks[0]));
+    tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0, ARRAY_LENGTH(checks));
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
     tcase_add_loop_test(tcase, a_pod_may_complete_on_request, 0, 2);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
     tcase_add_test(tcase, only_marked_host_paths_become_devices);
     tcase_add_loop_test(tcase, files_are_copied_only_from_a_config_volume_to_a_writable_claim, 0,
-                        sizeof(copies) / sizeof(copies[0]));
+                        ARRAY_LENGTH(copies));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "state/crashes.h"
@@ -358,13 +359,12 @@ int main(void)
     TCase *tcase = tcase_create("attribution");
     tcase_set_timeout(tcase, 30);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, the_second_crash_identifies_the_object, 0,
-                        sizeof(failures) / sizeof(failures[0]));
+    tcase_add_loop_test(tcase, the_second_crash_identifies_the_object, 0, ARRAY_LENGTH(failures));
     tcase_add_test(tcase, a_crash_in_a_request_is_limited_to_its_namespace);
     tcase_add_test(tcase, a_crash_of_an_earlier_version_counts);
     tcase_add_test(tcase, a_damaged_file_counts_as_empty);
     tcase_add_loop_test(tcase, only_a_stalled_iteration_aborts_the_agent, 0,
-                        sizeof(iterations) / sizeof(iterations[0]));
+                        ARRAY_LENGTH(iterations));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "scrapes/gauges.h"
 
 #define UNKNOWN UINT64_MAX
@@ -108,7 +109,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/gauges");
     TCase *tcase = tcase_create("gauges");
-    tcase_add_loop_test(tcase, reads_the_text_format, 0, (int)(sizeof(cases) / sizeof(cases[0])));
+    tcase_add_loop_test(tcase, reads_the_text_format, 0, (int)ARRAY_LENGTH(cases));
     tcase_add_test(tcase, a_long_line_affects_only_its_own_gauge);
     tcase_add_test(tcase, a_large_selector_allows_fewer_series);
     tcase_add_test(tcase, survives_a_special_byte_at_any_position);

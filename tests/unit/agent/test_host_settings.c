@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "host_settings.h"
 
 START_TEST(the_process_drops_what_it_inherited)
@@ -49,8 +50,7 @@ int main(void)
     Suite *suite = suite_create("agent/host_settings");
     TCase *cases = tcase_create("host_settings");
     tcase_add_test(cases, the_process_drops_what_it_inherited);
-    tcase_add_loop_test(cases, kernel_limits_are_only_raised, 0,
-                        sizeof(limits) / sizeof(limits[0]));
+    tcase_add_loop_test(cases, kernel_limits_are_only_raised, 0, ARRAY_LENGTH(limits));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "images/image_scope.h"
@@ -94,8 +95,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/image_scope");
     TCase *tcase = tcase_create("image_scope");
-    tcase_add_loop_test(tcase, pipeline_files_belong_to_their_namespace, 0,
-                        sizeof(images) / sizeof(images[0]));
+    tcase_add_loop_test(tcase, pipeline_files_belong_to_their_namespace, 0, ARRAY_LENGTH(images));
     tcase_add_test(tcase, a_private_image_is_limited_to_namespaces_that_pulled_it);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../format/dns/name_text.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
@@ -390,7 +391,7 @@ START_TEST(error_rate_covers_recent_requests)
         {1110, 904, true, 11, 1}, {1120, 905, false, 11, 1},
     };
     struct request_counts *counts = request_counts_new();
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         struct judgment judgment = {.too_many = steps[i].too_many};
         tell_counts(counts, steps[i].good_count, steps[i].failed_count);
         request_counts_check_canaries(counts, judge, &judgment);
@@ -422,7 +423,7 @@ START_TEST(urgent_routes_are_reported_once_per_namespace)
     struct buf frames = BUF_INIT;
     size_t digits = 0;
     memset(value, 1, sizeof(value));
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
         ingress_put_frame(&frames, INGRESS_COUNTS,
                           (struct bytes){(const uint8_t *)keys[i], strlen(keys[i])},
                           (struct bytes){value, sizeof(value)});
@@ -449,7 +450,7 @@ START_TEST(only_new_activity_and_held_requests_are_urgent)
     };
     static const char key[] = "default/web * / default/web:80";
     struct request_counts *counts = request_counts_new();
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         struct buf value = BUF_INIT, frame = BUF_INIT;
         struct request_delta period = {.service = NULL};
         size_t urgent = 0;
@@ -478,8 +479,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/ingress_proxy");
     TCase *cases = tcase_create("names");
-    tcase_add_loop_test(cases, writes_resolv_conf, 0,
-                        (int)(sizeof(resolvers) / sizeof(resolvers[0])));
+    tcase_add_loop_test(cases, writes_resolv_conf, 0, (int)ARRAY_LENGTH(resolvers));
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
     tcase_add_test(cases, names_the_tasks_of_a_compose_service);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "images/pulls.h"
@@ -187,8 +188,7 @@ int main(void)
     tcase_add_test(tcase, too_many_volumes);
     tcase_add_loop_test(tcase, one_config_map_mounted_many_times, 0, 4);
     tcase_add_test(tcase, a_token_is_not_an_object);
-    tcase_add_loop_test(tcase, a_malformed_files_annotation, 0,
-                        sizeof(malformed) / sizeof(malformed[0]));
+    tcase_add_loop_test(tcase, a_malformed_files_annotation, 0, ARRAY_LENGTH(malformed));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "api/host/images.h"
+#include "base/array.h"
 #include "cluster/peer_bridge.h"
 #include "image/digest.h"
 #include "images/blob_proofs.h"
@@ -127,7 +128,7 @@ START_TEST(an_origin_is_a_registry_and_the_namespace_of_the_secrets)
         {"docker.io/team/web", "shop/a,shop/b", "docker.io/shop"},
         {"evil.example:5000/team/web:1", "", "evil.example:5000/"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         struct peers *peers = peers_of(rows[i][0], rows[i][1]);
         ck_assert_pstr_eq(peers_source(peers)->origin, rows[i][2]);
         peers_free(peers);
@@ -141,7 +142,7 @@ int main(void)
     TCase *tcase = tcase_create("peer_source");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, only_a_peer_that_has_a_proof_proves_a_blob, 0,
-                        sizeof(responses) / sizeof(responses[0]));
+                        ARRAY_LENGTH(responses));
     tcase_add_test(tcase, a_blob_from_a_peer_counts_as_relayed);
     tcase_add_test(tcase, an_origin_is_a_registry_and_the_namespace_of_the_secrets);
     suite_add_tcase(suite, tcase);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "cluster/peer_request.h"
 #include "state/problems.h"
@@ -139,8 +140,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/predecessor");
     TCase *cases = tcase_create("predecessor");
-    tcase_add_loop_test(cases, an_empty_volume_passes_over_no_copy, 0,
-                        sizeof(examples) / sizeof(examples[0]));
+    tcase_add_loop_test(cases, an_empty_volume_passes_over_no_copy, 0, ARRAY_LENGTH(examples));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

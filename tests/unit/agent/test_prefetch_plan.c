@@ -1,6 +1,7 @@
 /* Tests the choice of images to prefetch and to remove. */
 #include <check.h>
 
+#include "base/array.h"
 #include "images/prefetch_plan.h"
 
 #define NOW_MS 1000
@@ -66,7 +67,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/prefetch_plan");
     TCase *cases = tcase_create("plan");
-    tcase_add_loop_test(cases, the_plan_shares_the_budget, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(cases, the_plan_shares_the_budget, 0, ARRAY_LENGTH(rows));
     tcase_add_test(cases, a_failed_image_waits);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);

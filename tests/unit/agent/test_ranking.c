@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 
 #define NODES_COUNT 50
@@ -56,7 +57,7 @@ START_TEST(only_compatible_nodes_are_ranked)
         {NULL, "arm64", true},     {"", "arm64", true},     {"amd64", "amd64", true},
         {"amd64", "arm64", false}, {"amd64", "amd", false}, {"amd64", NULL, true},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct ranking ranking = {.architecture = cases[i].wanted};
         const char *label = cases[i].label != NULL ? cases[i].label : "linux";
         struct wire_label labels[] = {

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
@@ -328,10 +329,7 @@ static const struct {
     {"hard links", make_hard_links, 0},
 };
 
-enum {
-    WALKERS_COUNT = sizeof(walkers) / sizeof(walkers[0]),
-    TREES_COUNT = sizeof(trees) / sizeof(trees[0])
-};
+enum { WALKERS_COUNT = ARRAY_LENGTH(walkers), TREES_COUNT = ARRAY_LENGTH(trees) };
 
 struct run {
     int (*walk)(int tree_fd);

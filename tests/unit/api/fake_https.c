@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/head.h"
@@ -112,7 +113,7 @@ static void serve(struct rig *rig, struct fake_stream *stream)
     queue_response(stream);
     stream->due_boot_ms = rig->now.boot_ms + stream->response.delay_ms;
     json_decref(request.json);
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++)
         mem_free(parts[i]);
 }
 
@@ -150,7 +151,7 @@ void fake_https_fini(struct rig *rig)
 {
     for (struct fake_stream *stream; (stream = rig->https.streams) != NULL; mem_free(stream)) {
         rig->https.streams = stream->next;
-        for (size_t i = 0; i < sizeof(stream->texts) / sizeof(stream->texts[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(stream->texts); i++)
             mem_free(stream->texts[i]);
         buf_fini(&stream->input);
         buf_fini(&stream->output);

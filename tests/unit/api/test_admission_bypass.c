@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -399,7 +400,7 @@ static const struct {
     {DAEMONSETS, RUNS_ALWAYS("'updateStrategy':{'type':'OnDelete'},"),
      "'updateStrategy':{'type':'RollingUpdate'}"},
 };
-#define TIMINGS_COUNT ((int)(sizeof(timings) / sizeof(timings[0])))
+#define TIMINGS_COUNT ((int)ARRAY_LENGTH(timings))
 
 START_TEST(a_tenant_cannot_change_a_privileged_workload)
 {
@@ -487,7 +488,7 @@ static const char *const node_annotations[] = {
     "'shoal.dev/await-ports':'80'",   "'shoal.dev/snapshot-hook-timeout':'9m'",
     "'shoal.dev/ulimits':'core=1:1'", "'shoal.dev/copy-files':'{}'",
 };
-#define NODE_ANNOTATIONS_COUNT ((int)(sizeof(node_annotations) / sizeof(node_annotations[0])))
+#define NODE_ANNOTATIONS_COUNT ((int)ARRAY_LENGTH(node_annotations))
 
 START_TEST(only_its_author_changes_how_a_node_runs_a_privileged_pod)
 {
@@ -533,7 +534,7 @@ static const struct {
     {ANNOTATED("", SYSCTL("net.ipv4.tcp_syncookies")), false},
     {ANNOTATED("'shoal.dev/expand-templates':'true'", SMALL), false},
 };
-#define SETTINGS_COUNT ((int)(sizeof(settings) / sizeof(settings[0])))
+#define SETTINGS_COUNT ((int)ARRAY_LENGTH(settings))
 
 static void grant_the_disk(void)
 {
@@ -1104,7 +1105,7 @@ int main(void)
     tcase_add_test(tcase, finalizers_keep_no_more_pod_objects_than_the_quota_allows);
     tcase_add_loop_test(tcase, a_held_pod_uses_quota_until_it_exits, 0, 2);
     tcase_add_loop_test(tcase, a_new_pod_waits_for_the_quota_that_terminating_pods_use, 0,
-                        sizeof(replacements) / sizeof(replacements[0]));
+                        ARRAY_LENGTH(replacements));
     tcase_add_test(tcase, a_rolling_update_completes_in_a_full_quota);
     tcase_add_test(tcase, a_terminating_pod_counts_with_its_own_template);
     tcase_add_test(tcase, the_old_pod_of_a_stalled_rollout_counts_with_its_own_template);

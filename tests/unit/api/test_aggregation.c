@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -502,8 +503,7 @@ int main(void)
     tcase_add_test(tcase, a_watch_outlasts_the_request_timeout);
     tcase_add_test(tcase, the_reader_role_grants_one_config_map);
     tcase_add_test(tcase, a_list_by_name_shows_nothing_else);
-    tcase_add_loop_test(tcase, an_autoscaler_follows_an_adapter, 0,
-                        sizeof(metrics) / sizeof(metrics[0]));
+    tcase_add_loop_test(tcase, an_autoscaler_follows_an_adapter, 0, ARRAY_LENGTH(metrics));
     tcase_add_test(tcase, an_autoscaler_writes_to_a_custom_object);
     tcase_add_test(tcase, custom_targets_get_the_usage_of_their_own_pods);
     tcase_add_loop_test(tcase, an_autoscaler_is_no_administrator_to_a_policy, 0, 2);

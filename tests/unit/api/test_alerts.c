@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "client.h"
 
@@ -154,8 +155,7 @@ int main(void)
     TCase *tcase = tcase_create("api");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, an_invalid_receiver_is_rejected, 0,
-                        sizeof(invalid) / sizeof(invalid[0]));
+    tcase_add_loop_test(tcase, an_invalid_receiver_is_rejected, 0, ARRAY_LENGTH(invalid));
     tcase_add_test(tcase, a_restore_replaces_a_receiver_only_on_request);
     tcase_add_test(tcase, a_cluster_does_not_restore_a_receiver_that_it_has_removed);
     tcase_add_test(tcase, the_url_is_stored_sealed);

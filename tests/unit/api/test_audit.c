@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "api/audit.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define POLICY       "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 #define SECRETS      "/api/v1/namespaces/default/secrets"
 #define CONFIGMAPS   "/api/v1/namespaces/default/configmaps"
@@ -261,7 +261,7 @@ START_TEST(any_method_and_any_length_yields_a_short_record)
     buf_auto_t url = BUF_INIT;
     start(audit_policy_default);
     buf_printf(&url, SECRETS "/%020000d?a=%09000d", 0, 0);
-    for (size_t i = 0; i < 2 * COUNT(methods); i++) {
+    for (size_t i = 0; i < 2 * ARRAY_LENGTH(methods); i++) {
         buf_clear(&all_text);
         ask_as(&rig, i % 2 == 0 ? NULL : token, "", methods[i / 2],
                i % 2 == 0 ? "/metrics" : buf_text(&url), NULL, &response);
@@ -300,7 +300,7 @@ START_TEST(rules_match_as_in_kubernetes)
     buf_auto_t text = BUF_INIT;
     buf_printf(&text, POLICY "rules: [{level: Metadata, %s}]", rules[_i].rule);
     start(buf_text(&text));
-    for (size_t i = 0; i < COUNT(paths); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++) {
         ask_as(&rig, token, "", "GET", paths[i], NULL, &response);
         ck_assert_msg((json_array_size(records) > 0) == (rules[_i].matches[i] == 'y'), "%s: %s",
                       rules[_i].rule, paths[i]);
@@ -325,7 +325,7 @@ START_TEST(a_faulty_policy_is_rejected)
         {POLICY "rules: [{level: None, nonResourceURLs: [/a], namespaces: [a]}]", "combined"},
         {POLICY "rules: [{level: None, resources: [{resourceNames: [a]}]}]", "requires resources"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct error error = ERROR_INIT;
         ck_assert_ptr_null(audit_policy_parse(bytes_of_string(cases[i][0]), &error));
         ck_assert_msg(strstr(error.message, cases[i][1]) != NULL, "%s", error.message);
@@ -385,7 +385,7 @@ int main(void)
     tcase_add_test(tcase, leaving_early_does_not_hide_a_write);
     tcase_add_test(tcase, the_caller_cannot_hide_behind_another_name_or_id);
     tcase_add_test(tcase, any_method_and_any_length_yields_a_short_record);
-    tcase_add_loop_test(tcase, rules_match_as_in_kubernetes, 0, COUNT(rules));
+    tcase_add_loop_test(tcase, rules_match_as_in_kubernetes, 0, ARRAY_LENGTH(rules));
     tcase_add_test(tcase, a_uri_that_is_cut_off_is_marked);
     tcase_add_test(tcase, a_faulty_policy_is_rejected);
     tcase_add_test(tcase, the_documentation_shows_the_default);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "calls/call.h"
@@ -136,7 +137,7 @@ START_TEST(a_service_resolves_to_a_ready_endpoint)
          "{\"metadata\":{\"name\":\"a\"},\"subsets\":[{\"addresses\":[{\"ip\":\"10.0.0.1\"}],"
          "\"notReadyAddresses\":[{\"ip\":\"10.0.0.2\"}],\"ports\":[{\"port\":9443}]}]}"},
     };
-    for (size_t i = 0; i < sizeof(objects) / sizeof(objects[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(objects); i++) {
         struct response response;
         EXPECT(&rig, "POST", objects[i][0], objects[i][1], 201, &response);
         response_free(&response);
@@ -191,8 +192,7 @@ int main(void)
     TCase *tcase = tcase_create("calls");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, every_response_ends_the_call, 0,
-                        sizeof(responses) / sizeof(responses[0]));
+    tcase_add_loop_test(tcase, every_response_ends_the_call, 0, ARRAY_LENGTH(responses));
     tcase_add_test(tcase, a_connection_is_reused_only_with_the_same_trust);
     tcase_add_test(tcase, a_service_resolves_to_a_ready_endpoint);
     tcase_add_test(tcase, a_server_that_hangs_does_not_delay_others);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -194,7 +195,7 @@ START_TEST(conditions_have_stable_times)
     again("POST", BUDGETS, "{metadata: {name: a}, spec: {minAvailable: 1, selector: {}}}", 201);
     again("POST", AUTOSCALERS("v2"), AUTOSCALER, 201);
     rig_turn(&rig, 2000);
-    for (size_t i = 0; i < sizeof(conditions) / sizeof(conditions[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(conditions); i++) {
         again("GET", conditions[i].url, NULL, 200);
         char *since = strdup(condition_field(conditions[i].type, "lastTransitionTime"));
         ck_assert_str_eq(condition_field(conditions[i].type, "status"), "True");
@@ -325,7 +326,7 @@ int main(void)
     TCase *tcase = tcase_create("computed_status");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_new_object_has_the_status_that_kubernetes_gives_it, 0,
-                        sizeof(initial) / sizeof(initial[0]));
+                        ARRAY_LENGTH(initial));
     tcase_add_loop_test(tcase, an_update_responds_with_the_previous_revision_number, 0, 3);
     tcase_add_loop_test(tcase, watchers_see_pending_pods_in_the_counts, 0, 3);
     tcase_add_test(tcase, pending_pods_count_even_if_they_are_not_stored);

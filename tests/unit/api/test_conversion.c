@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -38,7 +39,7 @@ static void serve(const struct fake_request *request, struct fake_response *repl
         ck_assert_str_ne(field_text(object, "apiVersion"), version);
         ck_assert_ptr_null(json_object_get(object, "shoal"));
         json_object_set_new(object, "apiVersion", json_string(version));
-        for (size_t at = 0; at < sizeof(renamed) / sizeof(renamed[0]); at++) {
+        for (size_t at = 0; at < ARRAY_LENGTH(renamed); at++) {
             json_t *parent = json_object_get(object, renamed[at].parent);
             ck_assert_ptr_null(json_object_get(parent, renamed[at].names[to]));
             /* The old field stays, for the server to prune. */
@@ -309,7 +310,7 @@ START_TEST(a_webhook_cannot_change_what_an_object_is)
 {
     POST(V1, 201, "{metadata: {name: a}}");
     tamper = tell_lie;
-    for (lie = 0; lie < sizeof(lies) / sizeof(lies[0]); lie++) {
+    for (lie = 0; lie < ARRAY_LENGTH(lies); lie++) {
         GET(V2, lies[lie].status);
         GET(V2 "/a", lies[lie].status);
         ck_assert_uint_eq(size_of("metadata.finalizers") + size_of("shoal"), 0);
@@ -395,7 +396,7 @@ END_TEST
 START_TEST(a_user_cannot_skip_a_policy_by_using_up_their_calls)
 {
     static struct rig_connection flood[512 / 16 + 1]; /* A user can have 512 calls. */
-    const size_t last = sizeof(flood) / sizeof(flood[0]) - 1;
+    const size_t last = ARRAY_LENGTH(flood) - 1;
     struct buf webhooks = BUF_INIT;
     char header[200];
     POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`edit`}");

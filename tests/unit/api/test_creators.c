@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_list.h"
 #include "base/text.h"
@@ -105,7 +106,7 @@ static const struct {
     {SHOP "/secrets", {TOKEN_SECRET("first"), TOKEN_SECRET("second")}, false},
     {"/shoal/v1/session", {"", ""}, false},
 };
-#define STEPS_COUNT ((int)(sizeof(steps) / sizeof(steps[0])))
+#define STEPS_COUNT ((int)ARRAY_LENGTH(steps))
 
 START_TEST(no_chain_of_tokens_survives_its_creator)
 {

@@ -6,6 +6,7 @@
 
 #include "../core/existing_object.h"
 #include "api_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -180,7 +181,7 @@ START_TEST(anonymous_clients_get_only_health_and_version)
         {"GET", "/", 401},          {"POST", PODS, 401},      {"POST", "/shoal/v1/images", 401},
         {"GET", "/%00", 401},       {"GET", ACCESS, 401},     {"GET", "/shoal/v1/backup", 401},
         {"DELETE", "/healthz", 401}};
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         ck_assert_msg(as(NULL, table[i].method, table[i].url, NULL) == table[i].status, "%s %s: %d",
                       table[i].method, table[i].url, response.status);
         ck_assert_int_eq(as("00", table[i].method, table[i].url, NULL), table[i].status);
@@ -260,7 +261,7 @@ START_TEST(roles_are_enforced_on_every_path)
     give("view", "view", "", view);
     give("edit", "edit", "", edit);
     give("shop", "edit", "shop", shop);
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         const char *tokens[] = {view, edit, shop};
         const int expected[] = {table[i].view, table[i].edit, table[i].shop};
         for (size_t j = 0; j < 3; j++) {
@@ -676,7 +677,7 @@ START_TEST(a_role_does_not_reach_beyond_its_namespace)
     char boss[65];
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"shop\"}}", 201);
     give("boss", "admin", "shop", boss);
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++)
         ck_assert_msg(as(boss, table[i].method, table[i].url, table[i].body) == table[i].status,
                       "%s %s: %s", table[i].method, table[i].url, response.text);
 }
@@ -695,7 +696,7 @@ START_TEST(a_forwarding_peer_identifies_the_user)
                  {"Shoal-User: view shop alice\r\n", 403},
                  {"Shoal-User: nonsense\r\n", 401},
                  {"Shoal-User: view\r\nShoal-User: admin * x\r\n", 401}};
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         struct rig_connection connection;
         rig_connect_as(&rig, &connection, RIG_PEER);
         put_request(&connection, "GET", PODS, table[i].header, "");
@@ -722,7 +723,7 @@ START_TEST(as_editor_of_only_lowers_a_role)
         {"view * x", "/api/v1/namespaces/default/secrets?asEditorOf=default", 403},
         {"admin shop x", "/api/v1/namespaces/default/secrets?asEditorOf=default", 403},
     };
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         struct rig_connection connection;
         char header[64];
         TEXT_FORMAT(header, "Shoal-User: %s\r\n", table[i].user);
@@ -750,7 +751,7 @@ START_TEST(self_subject_access_review)
     };
     char token[65], body[300];
     give("shop", "edit", "shop", token);
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         TEXT_FORMAT(body, "{\"spec\":{\"resourceAttributes\":{%s}}}", table[i].attributes);
         ck_assert_int_eq(as(token, "POST", REVIEWS, body), 201);
         const json_t *status = json_object_get(response.json, "status");
@@ -793,16 +794,13 @@ int main(void)
     tcase_add_test(tcase, a_streamed_response_to_head_announces_the_close);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);
     tcase_add_test(tcase, rejections_are_worded_as_in_kubernetes);
-    tcase_add_loop_test(tcase, edit_role_cannot_create_privileged_pods, 0,
-                        sizeof(rooted) / sizeof(rooted[0]));
-    tcase_add_loop_test(tcase, edit_role_cannot_escalate_indirectly, 0,
-                        sizeof(detours) / sizeof(detours[0]));
+    tcase_add_loop_test(tcase, edit_role_cannot_create_privileged_pods, 0, ARRAY_LENGTH(rooted));
+    tcase_add_loop_test(tcase, edit_role_cannot_escalate_indirectly, 0, ARRAY_LENGTH(detours));
     tcase_add_test(tcase, a_host_port_needs_a_grant);
     tcase_add_test(tcase, a_revoked_or_expired_credential_is_rejected_and_its_watches_close);
     tcase_add_test(tcase, a_token_is_returned_once_every_live_node_has_it);
     tcase_add_test(tcase, credentials_are_listed_without_their_secrets);
-    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
-                        sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0, ARRAY_LENGTH(nonsense));
     tcase_add_test(tcase, a_role_does_not_reach_beyond_its_namespace);
     tcase_add_test(tcase, a_namespace_admin_grants_access_only_to_that_namespace);
     tcase_add_test(tcase, a_forwarding_peer_identifies_the_user);

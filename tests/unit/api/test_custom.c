@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -124,7 +125,7 @@ START_TEST(rules_are_checked_with_their_definition)
         {"a: {type: array, items: {type: string, " RULES "[{rule: self.contains('a')}]}}",
          "estimated rule cost exceeds"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         define("widgets", "Widget", "Namespaced", cases[i][0], 422);
         expect_text(cases[i][1]);
     }
@@ -175,7 +176,7 @@ START_TEST(errors_have_the_details_that_kubernetes_gives_custom_resources)
     };
     define_widgets();
     POST(WIDGETS, 201, "{metadata: {name: a}, spec: {}}");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         call(cases[i].method, cases[i].url, NULL, cases[i].status, "%s", cases[i].body);
         ck_assert_str_eq(field_text(response.json, "details.kind"), cases[i].kind);
         ck_assert_str_eq(field_text(response.json, "details.name"), cases[i].name);
@@ -472,7 +473,7 @@ START_TEST(patterns_match_as_in_go)
         {"^\\x41[[:digit:]]$", "A1", true},
         {"^(a+)+$", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab", false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char field[200];
         TEXT_FORMAT(field, "color: {type: string, pattern: '%s'}", cases[i].pattern);
         define("widgets", "Widget", "Namespaced", field, i == 0 ? 201 : 200);

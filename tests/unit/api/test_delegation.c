@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -212,8 +213,7 @@ int main(void)
     TCase *tcase = tcase_create("delegation");
     tcase_set_timeout(tcase, 30);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, users_grant_only_what_they_hold, 0,
-                        sizeof(grants) / sizeof(grants[0]));
+    tcase_add_loop_test(tcase, users_grant_only_what_they_hold, 0, ARRAY_LENGTH(grants));
     tcase_add_test(tcase, a_huge_rule_does_not_block_the_agent);
     tcase_add_test(tcase, an_aggregated_role_follows_the_roles_that_it_selects);
     tcase_add_test(tcase, a_label_extends_the_built_in_roles);

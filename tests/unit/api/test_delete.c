@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -68,7 +69,7 @@ START_TEST(delete_honors_the_requested_grace_period)
     };
     char url[200];
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         rig_turn(&rig, 1000);
         ck_assert_uint_eq(count(PODS), 1);
         const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
@@ -96,7 +97,7 @@ START_TEST(wrong_options_are_rejected)
         {"{\"propagationPolicy\":\"Foreground\"}", 200},
     };
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 0), 201);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         again("DELETE", DEPLOYMENTS "/web", cases[i].body, cases[i].status);
     again("GET", DEPLOYMENTS "/web", NULL, 404);
     again("DELETE", "/apis/apps/v1/namespaces/default/statefulsets/db",

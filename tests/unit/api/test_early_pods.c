@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -137,7 +138,7 @@ static void teardown(void)
     struct buf *const records[] = {&versions[0], &versions[1], &versions[2], &stray,
                                    &duplicates,  &started,     &running,     &released,
                                    &late,        &adopted,     &second};
-    for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(records); i++)
         buf_fini(records[i]);
     rig_hang_up(&watch);
     response_free(&response);

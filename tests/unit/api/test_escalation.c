@@ -7,6 +7,7 @@
 
 #include "api/token.h"
 #include "api_internal.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/text.h"
 #include "client.h"
@@ -165,7 +166,7 @@ static const char *const spellings[] = {
     SECRET_WITH(",\"stringData\":{\"token\":\"\"}"),
     SECRET_WITH(",\"data\":{\"token\":\"AAAA\"},\"stringData\":{\"token\":\"\"}"),
 };
-#define SPELLINGS_COUNT ((int)(sizeof(spellings) / sizeof(spellings[0])))
+#define SPELLINGS_COUNT ((int)ARRAY_LENGTH(spellings))
 
 enum later_write { LABEL, REPLACE, APPLY, RESTORE, RESTORE_WITHOUT_DATA, LATER_WRITES_COUNT };
 
@@ -571,7 +572,7 @@ int main(void)
     tcase_add_loop_test(tcase, no_spelling_of_a_secret_may_name_a_protected_account, 0,
                         SPELLINGS_COUNT);
     tcase_add_loop_test(tcase, every_write_of_a_tenant_marks_a_compose_revision, 0,
-                        sizeof(revision_writes) / sizeof(revision_writes[0]));
+                        ARRAY_LENGTH(revision_writes));
     tcase_add_loop_test(tcase, a_later_writer_does_not_lend_its_rights_to_a_secret, 0,
                         2 * LATER_WRITES_COUNT * SPELLINGS_COUNT);
     tcase_add_loop_test(tcase, a_restored_secret_gets_the_token_that_its_author_had, 0, 2);

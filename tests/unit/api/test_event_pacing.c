@@ -3,6 +3,7 @@
 #include <check.h>
 
 #include "api_internal.h"
+#include "base/array.h"
 #include "events/events_internal.h"
 #include "rig.h"
 
@@ -109,7 +110,7 @@ int main(void)
     Suite *suite = suite_create("api/event_pacing");
     TCase *tcase = tcase_create("event_pacing");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, waits_grow_with_the_cluster, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, waits_grow_with_the_cluster, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, a_paused_namespace_does_not_delay_another);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backends/cache.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -426,7 +427,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_flood_of_writes_does_not_fill_the_cache, 0, 2);
     tcase_add_test(tcase, a_holder_keeps_the_newest_version);
     tcase_add_loop_test(tcase, malformed_records_are_rejected, 0,
-                        (int)(sizeof(malformed_records) / sizeof(malformed_records[0])));
+                        (int)ARRAY_LENGTH(malformed_records));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -171,7 +172,7 @@ START_TEST(a_crash_loop_is_one_alert)
 {
     static const uint64_t backoffs_s[] = {0, 10, 20, 40, 80, 160};
     deploy();
-    for (size_t i = 0; i < sizeof(backoffs_s) / sizeof(backoffs_s[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(backoffs_s); i++)
         crash_after(loops[_i].run_s, loops[_i].reason, backoffs_s[i]);
     ck_assert_ptr_null(strchr(buf_text(&messages), '-'));
     run(HOUR_S);
@@ -441,7 +442,7 @@ START_TEST(the_failed_runs_of_a_pipeline_are_one_alert)
 }
 END_TEST
 
-#define ADD_LOOP(test, table) tcase_add_loop_test(tcase, test, 0, sizeof(table) / sizeof(table[0]))
+#define ADD_LOOP(test, table) tcase_add_loop_test(tcase, test, 0, ARRAY_LENGTH(table))
 
 int main(void)
 {

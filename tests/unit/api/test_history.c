@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/history.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -178,7 +179,7 @@ START_TEST(users_see_only_their_namespace_and_not_its_predecessor)
                     {USAGE "&namespace=team&for=Pod/p", 403},
                     {USAGE "&for=Node/n", 403},
                     {"/shoal/v1/history/warnings/here?" WEEK, 403}};
-    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(requests); i++) {
         ck_assert_int_eq(
             ask_as(&rig, at(&credential, "token"), "", "GET", requests[i].url, "", &response),
             requests[i].status);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "client.h"
 
@@ -237,7 +238,7 @@ START_TEST(unsupported_requests_get_an_error)
         {"DELETE", DEPLOYMENTS "/No%20Name", 404},
         {"GET", DEPLOYMENTS "?labelSelector=a%3D%3D%3D", 400},
     };
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         EXPECT(&rig, table[i].method, table[i].url, NULL, table[i].status, &response);
         ck_assert_str_eq(at(&response, "kind"), "Status");
         ck_assert_uint_gt(strlen(at(&response, "message")), 10);
@@ -423,7 +424,7 @@ int main(void)
     tcase_add_test(tcase, an_authenticated_client_gets_100_continue);
     tcase_add_test(tcase, the_body_of_an_unauthenticated_request_is_not_awaited);
     tcase_add_loop_test(tcase, malformed_requests_are_rejected_and_close_the_connection, 0,
-                        (int)(sizeof(noise) / sizeof(noise[0])));
+                        (int)ARRAY_LENGTH(noise));
     tcase_add_test(tcase, headers_have_a_limit);
     tcase_add_test(tcase, bodies_have_a_limit);
     tcase_add_test(tcase, unsupported_requests_get_an_error);

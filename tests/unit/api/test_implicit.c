@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -313,8 +314,7 @@ int main(void)
     tcase_add_test(tcase, an_update_creates_no_other_object);
     tcase_add_test(tcase, a_quota_counts_what_a_list_shows);
     tcase_add_test(tcase, a_watch_sees_the_objects_of_a_new_namespace);
-    tcase_add_loop_test(tcase, fields_select_as_in_kubernetes, 0,
-                        sizeof(selections) / sizeof(selections[0]));
+    tcase_add_loop_test(tcase, fields_select_as_in_kubernetes, 0, ARRAY_LENGTH(selections));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -321,7 +322,7 @@ START_TEST(an_image_id_names_the_repository)
                                            {"a/web", "docker.io/a/web@d"},
                                            {"a.b:5000/web:1@sha256:0", "a.b:5000/web@d"},
                                            {"sha256:0", "d"}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         json_t *id = model_image_id(cases[i][0], "d");
         ck_assert_str_eq(json_string_value(id), cases[i][1]);
         json_decref(id);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "client.h"
 
@@ -147,7 +148,7 @@ START_TEST(test_metrics)
     const char *body = strstr(response, "\r\n\r\n");
     ck_assert_ptr_nonnull(body);
     ck_assert_ptr_nonnull(strstr(response, "Content-Type: text/plain; version=0.0.4"));
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++)
         ck_assert_msg(strstr(body, parts[i]) != NULL, "%s is not in%s", parts[i], body);
     char *text = strdup(body + 4);
     take_metrics(text, &metrics);
@@ -179,7 +180,7 @@ START_TEST(objects_have_the_metrics_of_kube_state_metrics)
     while (connection.output.size_bytes == 0)
         rig_turn(&rig, 1);
     take_response(&connection, &response);
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++)
         ck_assert_msg(strstr(response.text, parts[i]) != NULL, "no %s", parts[i]);
     take_metrics(response.text, &metrics);
     response_free(&response);
@@ -199,7 +200,7 @@ START_TEST(test_gossip_status)
         "\"newestRecordMsAgo\":", /* The node's own status record. */
     };
     const char *response = get("/shoal/v1/gossip");
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++)
         ck_assert_msg(strstr(response, parts[i]) != NULL, "%s is not in %s", parts[i], response);
 }
 END_TEST
@@ -360,7 +361,7 @@ int main(void)
     tcase_add_test(tcase, test_trace_counts_messages_dropped_for_a_slow_reader);
     tcase_add_test(tcase, test_trace_of_an_unknown_node);
     tcase_add_test(tcase, requests_are_reported_per_node);
-    tcase_add_loop_test(tcase, usage_is_reported, 0, sizeof(metered) / sizeof(metered[0]));
+    tcase_add_loop_test(tcase, usage_is_reported, 0, ARRAY_LENGTH(metered));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -74,7 +75,7 @@ START_TEST(invalid_fields_are_rejected)
         "managedBy: Example.com/queue",
         "managedBy: 'example.com/a b'",
     };
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++)
         write_job("POST", invalid[i], 422);
 }
 END_TEST
@@ -125,7 +126,7 @@ START_TEST(an_inconsistent_status_is_rejected)
     };
     write_job("POST", INDEXED EXTERNAL, 201);
     write_status(STARTED "failed: 1", 200);
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++)
         write_status(invalid[i], 422);
 }
 END_TEST

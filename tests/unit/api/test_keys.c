@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/token.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -53,7 +54,7 @@ static const char *state_of(long long id)
 static void assert_no_secret(void)
 {
     static const char *const traces[] = {"secret", "0101010101", "0202020202", "AQEBAQ", "AgICAg"};
-    for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(traces); i++)
         ck_assert_ptr_null(strstr(response.text, traces[i]));
 }
 
@@ -431,8 +432,7 @@ int main(void)
     tcase_add_test(tcase, a_secret_keeps_the_version_of_its_last_change);
     tcase_add_test(tcase, a_pod_of_the_implicit_account_has_its_uid);
     tcase_add_loop_test(tcase, new_authorities_raise_the_resource_version, 0, 3);
-    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
-                        sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0, ARRAY_LENGTH(nonsense));
     tcase_add_test(tcase, bans_require_a_known_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "client.h"
@@ -329,7 +330,7 @@ START_TEST(nodes_allow_only_label_and_taint_changes)
         {"POST", "/api/v1/nodes", "{}", 405},
         {"DELETE", "/api/v1/nodes/n1", NULL, 409},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         response_free(&response);
         ask(&rig, cases[i].method, cases[i].url,
             strcmp(cases[i].method, "PATCH") == 0 ? MERGE : NULL, cases[i].body, &response);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -464,8 +465,7 @@ int main(void)
     tcase_add_test(tcase, an_update_without_a_version_cannot_take_a_held_lease);
     tcase_add_test(tcase, a_recreated_lease_gets_higher_tokens);
     tcase_add_test(tcase, lists_include_the_voters);
-    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
-                        (int)(sizeof(rejected) / sizeof(rejected[0])));
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0, (int)ARRAY_LENGTH(rejected));
     tcase_add_test(tcase, a_stuck_disk_causes_a_timeout);
     tcase_add_test(tcase, a_roster_reset_reports_success);
     suite_add_tcase(suite, tcase);

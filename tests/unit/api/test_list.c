@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -604,14 +605,14 @@ int main(void)
     tcase_add_test(tcase, a_list_of_any_version_has_one_page);
     tcase_add_test(tcase, changes_during_a_list_appear_in_the_watch);
     tcase_add_loop_test(tcase, a_watch_continues_the_list_of_a_slow_node, 0,
-                        sizeof(slow_lists) / sizeof(slow_lists[0]));
+                        ARRAY_LENGTH(slow_lists));
     tcase_add_test(tcase, a_watch_continues_the_initial_events_of_a_slow_node);
     tcase_add_test(tcase, a_crafted_name_does_not_hide_an_object);
     tcase_add_loop_test(tcase, a_report_is_not_dropped_while_it_is_rendered, 1, 6);
     tcase_add_test(tcase, a_damaged_object_does_not_prevent_watches);
     tcase_add_test(tcase, an_expired_token_is_replaced);
     tcase_add_test(tcase, an_exact_revision_is_served_only_while_it_is_current);
-    tcase_add_loop_test(tcase, options_are_validated, 0, sizeof(options) / sizeof(options[0]));
+    tcase_add_loop_test(tcase, options_are_validated, 0, ARRAY_LENGTH(options));
     tcase_add_test(tcase, a_list_can_hold_only_metadata);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/keys.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -269,11 +270,10 @@ int main(void)
     tcase_add_test(tcase, pending_pods_have_the_same_bytes);
     tcase_add_test(tcase, stored_objects_have_the_same_bytes);
     tcase_add_test(tcase, replicas_do_not_share_their_annotations);
-    tcase_add_loop_test(tcase, text_follows_every_input, 0,
-                        sizeof(other_inputs) / sizeof(other_inputs[0]));
+    tcase_add_loop_test(tcase, text_follows_every_input, 0, ARRAY_LENGTH(other_inputs));
     tcase_add_test(tcase, the_cache_is_bounded_and_forgets);
     tcase_add_loop_test(tcase, only_the_values_in_a_response_are_decrypted, 0,
-                        sizeof(secret_reads) / sizeof(secret_reads[0]));
+                        ARRAY_LENGTH(secret_reads));
     tcase_add_test(tcase, a_later_page_outlives_its_secrets_but_not_their_key);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

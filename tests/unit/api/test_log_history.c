@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -123,9 +124,8 @@ int main(void)
     Suite *suite = suite_create("api/log_history");
     TCase *tcase = tcase_create("log_history");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, listings_are_filtered, 0, sizeof(listings) / sizeof(listings[0]));
-    tcase_add_loop_test(tcase, only_the_logs_of_the_named_pod_are_read, 0,
-                        sizeof(reads) / sizeof(reads[0]));
+    tcase_add_loop_test(tcase, listings_are_filtered, 0, ARRAY_LENGTH(listings));
+    tcase_add_loop_test(tcase, only_the_logs_of_the_named_pod_are_read, 0, ARRAY_LENGTH(reads));
     tcase_add_test(tcase, listing_needs_access_to_the_namespace);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

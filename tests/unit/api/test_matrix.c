@@ -11,6 +11,7 @@
 
 #include "api/audit.h"
 #include "auth/authorize.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -27,8 +28,7 @@ static const struct subresource *subresource_at(size_t index)
     return index < route_tables.subresources_count ? &route_tables.subresources[index] : NULL;
 }
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define RBAC         "/apis/rbac.authorization.k8s.io/v1"
+#define RBAC "/apis/rbac.authorization.k8s.io/v1"
 /* The value of the Secret "vault" in the namespace "other". */
 #define CANARY "Y2FuYXJ5"
 
@@ -187,7 +187,7 @@ static const char *who_may(const struct route *route)
 {
     char text[200];
     TEXT_FORMAT(text, "%s %s", http1_method_str(route->method), route->path);
-    for (size_t i = 0; i < COUNT(expectations); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(expectations); i++)
         if (strcmp(expectations[i].route, text) == 0)
             return expectations[i].who;
     ck_abort_msg("add who may call \"%s\" to the expectations of this test", text);
@@ -363,7 +363,7 @@ static void take_record(void *context, bool is_rejected, struct bytes line)
     outcome.is_success |= strstr(text, "\"code\":2") != NULL;
     if (recorded.size_bytes == 0)
         memcpy(audit_id, id, sizeof(audit_id) - 1);
-    for (size_t i = 0; i < COUNT(stages); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(stages); i++)
         if (strncmp(stage, stages[i], strlen(stages[i])) == 0)
             buf_printf(&recorded, "%zu%s", i, strncmp(id, audit_id, 36) == 0 ? "" : "!");
 }
@@ -371,11 +371,11 @@ static void take_record(void *context, bool is_rejected, struct bytes line)
 static void start_audit(int cell)
 {
     buf_auto_t text = BUF_INIT;
-    omitted_stage = (size_t)(cell / 2 + 3) % (COUNT(stages) + 1);
+    omitted_stage = (size_t)(cell / 2 + 3) % (ARRAY_LENGTH(stages) + 1);
     buf_printf(&text,
                "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [%s], "
                "rules: [{level: RequestResponse}]}",
-               omitted_stage < COUNT(stages) ? stages[omitted_stage] : "");
+               omitted_stage < ARRAY_LENGTH(stages) ? stages[omitted_stage] : "");
     policy = audit_policy_parse(bytes_of_string(buf_text(&text)), &ERROR_INIT);
     api_start_audit(rig.api, &(struct api_audit){.policy = policy, .write = take_record});
 }
@@ -395,7 +395,7 @@ static void expect_records(const char *method, const char *path, int status)
         strstr(path, "/proxy/") != NULL &&
         (strstr(path, "/namespaces/") != NULL || strstr(path, "/nodes/") != NULL);
     char expected[4] = "";
-    for (size_t i = 0; i < COUNT(streams) && all[0] == '0'; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(streams) && all[0] == '0'; i++)
         if (strcmp(strrchr(plain_path, '/'), streams[i]) == 0 &&
             (!is_malformed || has_host || is_proxied))
             all = "012";
@@ -407,7 +407,7 @@ static void expect_records(const char *method, const char *path, int status)
                      method, path, status, buf_text(&recorded), expected);
 }
 
-#define CELLS_COUNT ((int)(2 * COUNT(roles)))
+#define CELLS_COUNT ((int)(2 * ARRAY_LENGTH(roles)))
 
 static void begin(int cell)
 {
@@ -515,7 +515,7 @@ static void expect_rejected(const char *method, const char *path, const char *he
 static void attack(const char *method, const char *path)
 {
     char text[600];
-    for (size_t i = 0; i < COUNT(spellings); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(spellings); i++) {
         TEXT_FORMAT(text, "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
         is_malformed = strcmp(spellings[i][0], "/") != 0 || strcmp(spellings[i][1], "/") != 0;
         expect_rejected(method, text, "");
@@ -526,7 +526,7 @@ static void attack(const char *method, const char *path)
                                    path[i] == '/' ? "%c" : "%%%02x", path[i]);
     expect_rejected(method, text, "");
     /* On a tunnel, the node writes the first Shoal-User header, not the client. */
-    for (size_t i = 0; i < COUNT(hostile_headers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(hostile_headers); i++)
         if (listener != RIG_PEER || role->name != NULL || !strstr(hostile_headers[i], "Shoal-User"))
             expect_rejected(method, path, hostile_headers[i]);
 }
@@ -569,7 +569,7 @@ static void expect_resource(const char *method, const struct resource *resource,
 {
     static const char *const scopes[] = {"", "shop", "other"};
     bool is_namespace = strcmp(resource->plural, "namespaces") == 0 && named;
-    for (size_t i = 0; i < (resource->namespaced || is_namespace ? COUNT(scopes) : 1); i++) {
+    for (size_t i = 0; i < (resource->namespaced || is_namespace ? ARRAY_LENGTH(scopes) : 1); i++) {
         char path[300];
         bool inside = i > 0 && !is_namespace;
         const char *name = is_namespace && i > 0 ? scopes[i] : named ? "vault" : "";
@@ -610,12 +610,12 @@ START_TEST(every_route_admits_exactly_its_roles)
         fill(route->path, &path);
         if (strcmp(who, AS_RESOURCE) != 0)
             expect(method, buf_text(&path), strchr(who, letter) != NULL, true);
-        for (size_t i = 0; i < COUNT(own_groups) && strcmp(who, AS_RESOURCE) == 0; i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(own_groups) && strcmp(who, AS_RESOURCE) == 0; i++)
             for (int named = 0; named < 2 && strstr(route->path, own_groups[i].prefix); named++)
                 expect_resource(method, &own_groups[i], named, true);
         buf_fini(&path);
     }
-    ck_assert_uint_eq(count, COUNT(expectations));
+    ck_assert_uint_eq(count, ARRAY_LENGTH(expectations));
 }
 END_TEST
 
@@ -631,7 +631,7 @@ START_TEST(every_resource_admits_exactly_its_roles)
         struct resource resource = {prefix, kind->plural, "", kind->namespaced};
         /* All kinds share one parser, so attack only the three most sensitive kinds. */
         bool attacks = is_among(kind->plural, " pods secrets namespaces ");
-        for (size_t i = 0; i < 2 * COUNT(methods); i++)
+        for (size_t i = 0; i < 2 * ARRAY_LENGTH(methods); i++)
             expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);
         for (size_t i = 0; (subresource = subresource_at(i)) != NULL; i++) {
             resource.subresource = subresource->name;
@@ -654,8 +654,9 @@ START_TEST(no_role_includes_a_custom_resource)
         {"/apis/example.com/v1", "gadgets", "", false},
     };
     begin(_i);
-    for (size_t i = 0; i < COUNT(resources) * COUNT(methods); i++)
-        expect_resource(methods[i % COUNT(methods)], &resources[i / COUNT(methods)], true, false);
+    for (size_t i = 0; i < ARRAY_LENGTH(resources) * ARRAY_LENGTH(methods); i++)
+        expect_resource(methods[i % ARRAY_LENGTH(methods)], &resources[i / ARRAY_LENGTH(methods)],
+                        true, false);
 }
 END_TEST
 
@@ -680,7 +681,7 @@ static void expect_gateway_api(void)
         const struct model_kind_info *kind = &model_gateway_kinds[k].info;
         const struct resource object = {GATEWAY_API, kind->plural, "", kind->namespaced};
         const struct resource status = {GATEWAY_API, kind->plural, "status", kind->namespaced};
-        for (size_t i = 0; i < COUNT(methods); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
             expect_resource(methods[i], &object, strcmp(methods[i], "POST") != 0, false);
         expect_resource("GET", &object, false, false);
         for (size_t i = 0; i < 3; i++)
@@ -735,8 +736,9 @@ START_TEST(no_role_includes_an_aggregated_resource)
     rig_turn(&rig, 20);
     EXPECT(&rig, "GET", "/apis/example.com/v1", NULL, 200, &response);
     response_free(&response);
-    for (size_t i = 0; i < COUNT(resources) * COUNT(methods); i++)
-        expect_resource(methods[i % COUNT(methods)], &resources[i / COUNT(methods)], true, i == 0);
+    for (size_t i = 0; i < ARRAY_LENGTH(resources) * ARRAY_LENGTH(methods); i++)
+        expect_resource(methods[i % ARRAY_LENGTH(methods)], &resources[i / ARRAY_LENGTH(methods)],
+                        true, i == 0);
     expect("POST", "/apis/example.com/v1", strchr("RO", role->letter) != NULL, false);
 }
 END_TEST

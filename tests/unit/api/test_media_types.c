@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -92,8 +93,7 @@ int main(void)
     Suite *suite = suite_create("api/media_types");
     TCase *tcase = tcase_create("media_types");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, the_first_available_type_is_chosen, 0,
-                        sizeof(choices) / sizeof(choices[0]));
+    tcase_add_loop_test(tcase, the_first_available_type_is_chosen, 0, ARRAY_LENGTH(choices));
     tcase_add_test(tcase, aggregated_discovery_nests_subresources);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -176,7 +177,7 @@ static const struct {
     {"/apis/shoal.dev/v1/namespaces/lab/pipelineruns",
      "{metadata: {name: w}, spec: {steps: [{name: s, " RUNS_ONCE "}]}}"},
 };
-#define WORKLOADS_COUNT ((int)(sizeof(workloads) / sizeof(workloads[0])))
+#define WORKLOADS_COUNT ((int)ARRAY_LENGTH(workloads))
 
 START_TEST(other_objects_stay_until_the_pods_have_exited)
 {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -233,10 +234,10 @@ int main(void)
     tcase_add_test(tcase, a_dead_node_is_removed_and_may_return);
     tcase_add_test(tcase, a_node_that_left_can_be_removed);
     tcase_add_test(tcase, a_removed_node_no_longer_counts_toward_a_majority);
-    tcase_add_loop_test(tcase, a_name_belongs_to_one_node, 0, sizeof(fates) / sizeof(fates[0]));
+    tcase_add_loop_test(tcase, a_name_belongs_to_one_node, 0, ARRAY_LENGTH(fates));
     tcase_add_test(tcase, a_reused_name_finds_the_node_that_the_request_can_mean);
     tcase_add_loop_test(tcase, removal_needs_the_verb_delete_in_the_whole_cluster, 0,
-                        sizeof(grants) / sizeof(grants[0]));
+                        ARRAY_LENGTH(grants));
     tcase_add_test(tcase, a_node_without_the_state_is_not_ready);
     tcase_add_test(tcase, a_peer_without_the_state_is_not_ready);
     suite_add_tcase(suite, tcase);

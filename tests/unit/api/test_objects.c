@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "client.h"
@@ -139,7 +140,7 @@ START_TEST(invalid_bodies_are_rejected)
         {DEPLOYMENT("a", 1) "\n---\n" DEPLOYMENT("b", 1), 400, "one object"},
     };
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++) {
         response_free(&response);
         ask(&rig, "PUT", DEPLOYMENTS "/a?fieldValidation=Strict", NULL, table[i].body, &response);
         ck_assert_msg(

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -500,8 +501,7 @@ int main(void)
     Suite *suite = suite_create("api/oidc");
     TCase *tcase = tcase_create("oidc");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, claims_are_mapped_to_a_user, 0,
-                        sizeof(mappings) / sizeof(mappings[0]));
+    tcase_add_loop_test(tcase, claims_are_mapped_to_a_user, 0, ARRAY_LENGTH(mappings));
     tcase_add_test(tcase, too_many_groups_are_rejected);
     tcase_add_test(tcase, groups_get_their_roles_from_bindings);
     tcase_add_test(tcase, a_peer_passes_the_groups_on);
@@ -511,8 +511,7 @@ int main(void)
     tcase_add_test(tcase, a_session_ends_with_the_provider);
     tcase_add_test(tcase, the_metadata_is_not_trusted);
     tcase_add_loop_test(tcase, redirects_are_limited_and_need_https, 0, 2);
-    tcase_add_loop_test(tcase, invalid_settings_are_rejected, 0,
-                        sizeof(invalid) / sizeof(invalid[0]));
+    tcase_add_loop_test(tcase, invalid_settings_are_rejected, 0, ARRAY_LENGTH(invalid));
     tcase_add_test(tcase, a_revocation_ends_what_the_user_has_created);
     tcase_add_test(tcase, only_a_cluster_administrator_revokes_a_user);
     tcase_add_test(tcase, a_name_with_slashes_can_be_revoked);

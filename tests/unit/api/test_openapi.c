@@ -3,6 +3,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -68,7 +69,7 @@ static const struct {
 START_TEST(definitions_are_those_of_kubernetes)
 {
     EXPECT(&rig, "GET", "/openapi/v2", NULL, 200, &response);
-    for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(facts); i++) {
         const json_t *type = json_object_get(field_at(response.json, "definitions"), facts[i].type);
         ck_assert_str_eq(field_text(type, facts[i].path), facts[i].value);
     }
@@ -80,8 +81,7 @@ int main(void)
     Suite *suite = suite_create("api/openapi");
     TCase *tcase = tcase_create("openapi");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, every_reference_is_defined, 0,
-                        sizeof(documents) / sizeof(documents[0]));
+    tcase_add_loop_test(tcase, every_reference_is_defined, 0, ARRAY_LENGTH(documents));
     tcase_add_test(tcase, definitions_are_those_of_kubernetes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -192,7 +193,7 @@ static const struct {
     {APPS "/statefulsets", WORKLOAD(SELECTOR, ""), "statefulset"},
     {BATCH "/jobs", WORKLOAD("", NEVER), "job"},
 };
-#define WORKLOADS_COUNT ((int)(sizeof(workloads) / sizeof(workloads[0])))
+#define WORKLOADS_COUNT ((int)ARRAY_LENGTH(workloads))
 
 START_TEST(a_sidecar_is_injected)
 {
@@ -844,8 +845,7 @@ int main(void)
     tcase_add_test(tcase, a_workload_that_nothing_matches_needs_no_admission);
     tcase_add_loop_test(tcase, a_dead_webhook_does_not_stop_a_replacement, 0, 2);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_is_replaced_while_that_is_down);
-    tcase_add_loop_test(tcase, the_mutated_pod_is_checked, 0,
-                        (int)(sizeof(mutations) / sizeof(mutations[0])));
+    tcase_add_loop_test(tcase, the_mutated_pod_is_checked, 0, (int)ARRAY_LENGTH(mutations));
     tcase_add_loop_test(tcase, a_gated_pod_waits_and_changes_only_as_a_pod_may, 0, 2);
     tcase_add_test(tcase, an_editor_cannot_choose_the_image_of_a_privileged_gated_pod);
     tcase_add_test(tcase, a_namespace_can_require_user_namespaces);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -28,7 +29,7 @@ static const struct {
     {PODS, POD("Always")},
     {DEPLOYMENTS, DEPLOYMENT("a", 1)},
 };
-#define OWNERS_COUNT    ((int)(sizeof(owners) / sizeof(owners[0])))
+#define OWNERS_COUNT    ((int)ARRAY_LENGTH(owners))
 #define FINISHING_COUNT 3 /* The first owners, whose pods can finish. */
 
 static struct rig rig;
@@ -165,7 +166,7 @@ static const struct {
                 {"StartError", false},
                 {"Evicted", true},
                 {"DeadlineExceeded", true}};
-#define FAILURES_COUNT ((int)(sizeof(failures) / sizeof(failures[0])))
+#define FAILURES_COUNT ((int)ARRAY_LENGTH(failures))
 
 START_TEST(only_a_failure_of_the_whole_pod_gives_it_a_reason)
 {

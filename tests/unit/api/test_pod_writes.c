@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -140,7 +141,7 @@ START_TEST(every_verb_changes_the_metadata_of_a_running_pod)
     static const char *const same[] = {"metadata.uid", "metadata.ownerReferences",
                                        "metadata.annotations", "metadata.creationTimestamp",
                                        "spec"};
-    for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(same); i++)
         ck_assert_msg(json_equal(field_at(before, same[i]), field_at(response.json, same[i])), "%s",
                       same[i]);
     free(text);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -275,7 +276,7 @@ START_TEST(every_condition_has_a_transition_time)
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_TERMINATED,
                                           .exit_code = 1,
                                           .finished_wall_ms = RIG_WALL_0 + 3600000});
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(types); i++) {
         const json_t *condition = json_array_get(look(response.json, "status/conditions"), i);
         expect_at(condition, "type", types[i]);
         ck_assert(json_is_string(look(condition, "lastTransitionTime")));
@@ -554,8 +555,7 @@ int main(void)
     tcase_add_test(tcase, each_pod_shows_the_version_it_runs);
     tcase_add_test(tcase, a_pod_can_be_written_back_as_it_was_read);
     tcase_add_loop_test(tcase, a_pod_can_be_patched_with_what_was_read, 0, 3);
-    tcase_add_loop_test(tcase, a_pod_names_its_revision_and_owner, 0,
-                        sizeof(links) / sizeof(links[0]));
+    tcase_add_loop_test(tcase, a_pod_names_its_revision_and_owner, 0, ARRAY_LENGTH(links));
     tcase_add_test(tcase, a_job_can_be_written_back_with_its_generated_labels);
     tcase_add_test(tcase, each_pod_of_a_grid_shows_its_own_parameters);
     tcase_add_test(tcase, init_containers_are_reported_separately);
@@ -563,14 +563,13 @@ int main(void)
     tcase_add_test(tcase, a_pod_whose_init_container_fails_is_pending);
     tcase_add_test(tcase, every_condition_has_a_transition_time);
     tcase_add_test(tcase, each_run_of_a_container_has_its_own_id);
-    tcase_add_loop_test(tcase, pods_have_a_qos_class, 0, sizeof(classes) / sizeof(classes[0]));
+    tcase_add_loop_test(tcase, pods_have_a_qos_class, 0, ARRAY_LENGTH(classes));
     tcase_add_test(tcase, a_terminating_pod_shows_its_spec_and_deadline);
     tcase_add_test(tcase, the_pods_of_a_deleted_workload_keep_their_labels_and_spec);
     tcase_add_test(tcase, endpoints_refer_to_a_pod_by_its_uid);
     tcase_add_test(tcase, a_pod_is_deleted_when_its_toleration_expires);
     tcase_add_loop_test(tcase, a_pod_is_ready_while_all_of_its_gates_are_open, 0, 2);
-    tcase_add_loop_test(tcase, affinity_selects_a_node_by_name, 0,
-                        sizeof(selections) / sizeof(selections[0]));
+    tcase_add_loop_test(tcase, affinity_selects_a_node_by_name, 0, ARRAY_LENGTH(selections));
     tcase_add_test(tcase, a_preempted_pod_is_deleted);
     tcase_add_test(tcase, logs_of_an_unschedulable_pod_explain_why);
     tcase_add_test(tcase, logs_of_a_container_that_never_ran_explain_why);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -332,7 +333,7 @@ END_TEST
 START_TEST(many_large_writes_on_a_busy_node_wait_for_a_second)
 {
     struct rig_connection writers[16];
-    const size_t count = sizeof(writers) / sizeof(writers[0]);
+    const size_t count = ARRAY_LENGTH(writers);
     rig.is_busy = true;
     for (size_t i = 0; i < count; i++)
         begin_large_write(&writers[i], i);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "effect/pod_use.h"
@@ -658,18 +659,16 @@ int main(void)
     tcase_add_test(tcase, the_clients_of_a_workload_that_lost_its_node_follow_from_that_node);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);
-    tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0,
-                        sizeof(viewers) / sizeof(viewers[0]));
+    tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0, ARRAY_LENGTH(viewers));
     tcase_add_test(tcase, a_scan_is_sliced_and_one_namespace_cannot_fill_it);
-    tcase_add_loop_test(tcase, the_hint_of_a_pod_fits_its_cause, 0,
-                        sizeof(causes) / sizeof(causes[0]));
+    tcase_add_loop_test(tcase, the_hint_of_a_pod_fits_its_cause, 0, ARRAY_LENGTH(causes));
     tcase_add_loop_test(tcase, the_hint_of_an_unschedulable_pod_fits_its_cause, 0,
-                        sizeof(vacancies) / sizeof(vacancies[0]));
+                        ARRAY_LENGTH(vacancies));
     tcase_add_test(tcase, a_denial_that_quotes_a_tenant_shows_no_command);
     tcase_add_test(tcase, a_condition_that_quotes_a_container_shows_no_command);
     tcase_add_test(tcase, a_compose_service_is_changed_in_its_file);
     tcase_add_loop_test(tcase, a_running_pod_whose_config_is_gone_or_replaced_is_reported, 0,
-                        sizeof(references) / sizeof(references[0]));
+                        ARRAY_LENGTH(references));
     tcase_add_test(tcase, a_pod_that_waited_for_its_secret_is_not_reported);
     tcase_add_test(tcase, a_running_pod_whose_volume_is_gone_or_replaced_is_reported);
     tcase_add_test(tcase, an_update_that_cannot_fetch_its_data_is_reported);

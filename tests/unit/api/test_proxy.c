@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -316,16 +317,14 @@ int main(void)
     Suite *suite = suite_create("api/proxy");
     TCase *tcase = tcase_create("proxy");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, only_the_named_pod_is_reached, 0,
-                        sizeof(destinations) / sizeof(destinations[0]));
+    tcase_add_loop_test(tcase, only_the_named_pod_is_reached, 0, ARRAY_LENGTH(destinations));
     tcase_add_test(tcase, the_pod_gets_the_request_without_credentials);
     tcase_add_test(tcase, a_response_is_streamed_with_backpressure);
     tcase_add_test(tcase, a_truncated_response_stays_incomplete);
     tcase_add_loop_test(tcase, a_bad_response_is_an_error, 0, 2);
     tcase_add_loop_test(tcase, input_reaches_the_pod_only_after_an_upgrade, 0, 2);
     tcase_add_test(tcase, redirects_and_pages_lead_through_the_proxy);
-    tcase_add_loop_test(tcase, only_links_to_the_pod_are_rewritten, 0,
-                        sizeof(pages) / sizeof(pages[0]));
+    tcase_add_loop_test(tcase, only_links_to_the_pod_are_rewritten, 0, ARRAY_LENGTH(pages));
     tcase_add_test(tcase, prometheus_finds_and_reads_node_metrics);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

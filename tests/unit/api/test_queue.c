@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -244,7 +245,7 @@ int main(void)
     tcase_add_test(tcase, a_paused_edit_does_not_lower_the_share);
     tcase_add_test(tcase, a_gang_waits_as_a_whole);
     tcase_add_loop_test(tcase, a_reservation_is_named_only_to_those_who_may_read_it, 0,
-                        sizeof(viewers) / sizeof(viewers[0]));
+                        ARRAY_LENGTH(viewers));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

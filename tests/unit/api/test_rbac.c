@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 
@@ -315,10 +316,8 @@ int main(void)
     Suite *suite = suite_create("api/rbac");
     TCase *tcase = tcase_create("rbac");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_role_permits_exactly_its_rules, 0,
-                        sizeof(rules) / sizeof(rules[0]));
-    tcase_add_loop_test(tcase, a_binding_gives_its_role_to_its_subjects, 0,
-                        sizeof(bindings) / sizeof(bindings[0]));
+    tcase_add_loop_test(tcase, a_role_permits_exactly_its_rules, 0, ARRAY_LENGTH(rules));
+    tcase_add_loop_test(tcase, a_binding_gives_its_role_to_its_subjects, 0, ARRAY_LENGTH(bindings));
     tcase_add_test(tcase, builtin_roles_are_shown_and_never_change);
     tcase_add_test(tcase, a_namespace_admin_can_bind_its_roles);
     tcase_add_test(tcase, every_namespace_has_a_default_account_that_can_be_changed);

@@ -7,6 +7,7 @@
 
 #include "api/peer_target.h"
 #include "api_internal.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "changes/changes.h"
@@ -252,7 +253,7 @@ END_TEST
 START_TEST(a_target_rejects_segments_that_change_the_path)
 {
     static const char *const segments[] = {"", ".", "..", "a/b"};
-    for (size_t i = 0; i < sizeof(segments) / sizeof(segments[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(segments); i++) {
         struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
         peer_target_segment(&target, segments[i]);
         ck_assert_ptr_null(peer_target_text(&target));
@@ -293,12 +294,10 @@ int main(void)
     tcase_add_test(tcase, a_forwarded_request_is_rebuilt_and_names_its_user);
     tcase_add_test(tcase, a_forwarded_upgrade_keeps_the_headers_that_the_api_reads);
     tcase_add_test(tcase, a_token_among_the_subprotocols_is_not_forwarded);
-    tcase_add_loop_test(tcase, raw_bytes_pass_only_after_a_101, 0,
-                        sizeof(responses) / sizeof(responses[0]));
+    tcase_add_loop_test(tcase, raw_bytes_pass_only_after_a_101, 0, ARRAY_LENGTH(responses));
     tcase_add_test(tcase, input_that_crosses_the_end_of_a_response_does_not_cut_it_off);
     tcase_add_test(tcase, a_body_is_never_forwarded_without_its_length);
-    tcase_add_loop_test(tcase, an_invalid_name_reaches_no_other_node, 0,
-                        sizeof(bad_names) / sizeof(bad_names[0]));
+    tcase_add_loop_test(tcase, an_invalid_name_reaches_no_other_node, 0, ARRAY_LENGTH(bad_names));
     tcase_add_test(tcase, the_query_of_a_client_is_not_forwarded_for_events);
     tcase_add_test(tcase, a_target_rejects_segments_that_change_the_path);
     tcase_add_loop_test(tcase, a_write_to_another_node_is_confirmed_when_it_is_visible_here, 0, 2);

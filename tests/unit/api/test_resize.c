@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "client.h"
@@ -264,7 +265,7 @@ START_TEST(only_cpu_and_memory_change)
     };
     char url[400];
     create(owners[_i].url, owners[_i].body);
-    for (size_t i = 0; i < sizeof(rejected) / sizeof(rejected[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rejected); i++)
         request("PATCH", resize_url, rejected[i], 422);
     request("PATCH", resize_url, "{'metadata':{'labels':{'x':'y'}},'spec':{'hostPID':true}}", 200);
     ck_assert_ptr_null(field_at(response.json, "metadata.labels.x"));

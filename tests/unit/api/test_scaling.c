@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -124,7 +125,7 @@ START_TEST(the_next_decision_enforces_the_bounds)
 {
     static const int counts[][2] = {{3, 3}, {7, 5}, {7, 5}, {0, 0}, {1, 2}};
     given_a_decision_of_four();
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(counts); i++) {
         set_count("/scale", counts[i][0]);
         ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), counts[i][0]);
         ck_assert_int_eq(count_after(16), counts[i][1]);

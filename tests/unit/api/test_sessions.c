@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -171,7 +172,7 @@ START_TEST(a_session_ends_with_its_authority_key)
     TEXT_FORMAT(header, "Authorization: Bearer %s\r\n", session);
     rig_connect_as(&rig, &watch, RIG_GUARDED);
     put_request(&watch, "GET", PODS "?watch=1", header, "");
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         TEXT_FORMAT(body, "{\"action\":\"%s}", steps[i]);
         as_admin("POST", "/shoal/v1/keys", body, 200);
         ck_assert_int_eq(as(session, "GET", PODS), 200);

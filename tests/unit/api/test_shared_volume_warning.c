@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/pod/compose_settings.h"
@@ -315,7 +316,7 @@ START_TEST(a_node_without_state_serves_no_objects)
     struct response response;
     rig_init_joining(&rig);
     rig_turn(&rig, 60000);
-    for (size_t i = 0; i < sizeof(early) / sizeof(early[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(early); i++) {
         EXPECT(&rig, early[i].method, early[i].url, NULL, early[i].status, &response);
         ck_assert((strstr(response.head, "Retry-After: 1") != NULL) == (early[i].status == 503));
         response_free(&response);
@@ -329,11 +330,9 @@ int main(void)
     TCase *c = tcase_create("shared_volume_warning");
     tcase_add_checked_fixture(c, NULL, teardown);
     tcase_add_loop_test(c, a_rolling_update_with_two_writers_gets_a_warning, 0,
-                        sizeof(updates) / sizeof(updates[0]));
-    tcase_add_loop_test(c, a_second_writer_needs_a_confirmation, 0,
-                        sizeof(writes) / sizeof(writes[0]));
-    tcase_add_loop_test(c, a_second_instance_of_a_server_is_recognized, 0,
-                        4 * sizeof(pairs) / sizeof(pairs[0]));
+                        ARRAY_LENGTH(updates));
+    tcase_add_loop_test(c, a_second_writer_needs_a_confirmation, 0, ARRAY_LENGTH(writes));
+    tcase_add_loop_test(c, a_second_instance_of_a_server_is_recognized, 0, 4 * ARRAY_LENGTH(pairs));
     tcase_add_test(c, only_the_edit_that_makes_a_second_instance_is_warned_about);
     tcase_add_test(c, a_cordon_warns_of_pods_that_no_other_node_can_run);
     tcase_add_test(c, a_node_without_state_serves_no_objects);

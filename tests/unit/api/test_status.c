@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -260,7 +261,7 @@ START_TEST(values_that_typed_clients_cannot_read_are_rejected)
         "{'status':{'conditions':[{'type':'A','lastUpdateTime':'2026-02-01T00:00:00'}]}}",
     };
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
-    for (size_t i = 0; i < sizeof(bodies) / sizeof(bodies[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(bodies); i++)
         patch(DEPLOYMENTS "/a/status", MERGE, bodies[i], 422);
     again("POST", INGRESSES, INGRESS, 201);
     patch(INGRESSES "/a/status", MERGE, ADDRESS("nowhere"), 422);

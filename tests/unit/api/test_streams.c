@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/array.h"
 #include "client.h"
 
 static struct rig rig;
@@ -269,7 +270,7 @@ static void open_stream(uint8_t stream, const char *type)
     const char *const texts[] = {"streamtype", type, "port", "80", "requestid", "0"};
     struct buf block = BUF_INIT, frame = BUF_INIT;
     buf_append(&block, (const uint8_t[]){0, 0, 0, 3}, 4);
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++) {
         buf_append(&block, (const uint8_t[]){0, 0, 0, (uint8_t)strlen(texts[i])}, 4);
         buf_append_text(&block, texts[i]);
     }
@@ -319,15 +320,11 @@ int main(void)
     TCase *tcase = tcase_create("streams");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, an_error_truncated_inside_a_character_reaches_the_client);
-    tcase_add_loop_test(tcase, exec_speaks_every_websocket_subprotocol, 0,
-                        sizeof(sessions) / sizeof(sessions[0]));
-    tcase_add_loop_test(tcase, invalid_base64_ends_the_session, 0,
-                        sizeof(not_base64) / sizeof(not_base64[0]));
-    tcase_add_loop_test(tcase, logs_are_served_over_websocket, 0,
-                        sizeof(log_protocols) / sizeof(log_protocols[0]));
+    tcase_add_loop_test(tcase, exec_speaks_every_websocket_subprotocol, 0, ARRAY_LENGTH(sessions));
+    tcase_add_loop_test(tcase, invalid_base64_ends_the_session, 0, ARRAY_LENGTH(not_base64));
+    tcase_add_loop_test(tcase, logs_are_served_over_websocket, 0, ARRAY_LENGTH(log_protocols));
     tcase_add_test(tcase, a_log_follower_can_close_its_websocket);
-    tcase_add_loop_test(tcase, handshakes_follow_kubernetes, 0,
-                        sizeof(handshakes) / sizeof(handshakes[0]));
+    tcase_add_loop_test(tcase, handshakes_follow_kubernetes, 0, ARRAY_LENGTH(handshakes));
     tcase_add_test(tcase, a_watch_over_websocket_has_one_message_for_each_event);
     tcase_add_test(tcase, a_request_id_has_one_connection_to_the_pod);
     tcase_add_test(tcase, a_ping_is_answered_when_spdy_is_tunneled_in_a_websocket);

@@ -8,6 +8,7 @@
 
 #include "auth/rbac.h"
 #include "auth/trust.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -104,7 +105,7 @@ static char *observe_bank(void)
     expect(teller, "GET", BANK "/pods", NULL,
            200); /* The first check after a change finds roles. */
     const uint64_t before = work();
-    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(requests); i++) {
         const int status =
             send_with(teller, "", requests[i].method, requests[i].url, requests[i].body);
         ck_assert_msg(status < 300, "%s: %.500s", requests[i].url, response.text);
@@ -311,7 +312,7 @@ END_TEST
 START_TEST(small_writes_do_not_each_recheck_expensive_watches)
 {
     static struct rig_connection watches[80];
-    const size_t count = sizeof(watches) / sizeof(watches[0]);
+    const size_t count = ARRAY_LENGTH(watches);
     char text[200];
     expect(manager, "POST", ROLES, role_of("big", 1000), 201);
     bind_probe("big", "big");
@@ -412,7 +413,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_binding_does_not_affect_the_namespace_that_it_names, 0,
-                        2 * sizeof(subjects) / sizeof(subjects[0]));
+                        2 * ARRAY_LENGTH(subjects));
     tcase_add_test(tcase, no_kind_affects_another_namespace);
     tcase_add_loop_test(tcase, a_grant_to_a_neighbor_works_and_warns, 0, 2);
     tcase_add_test(tcase, a_tenant_does_not_lift_a_protection_with_an_annotation);

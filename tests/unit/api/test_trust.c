@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
-#define COUNT(array)          ((int)(sizeof(array) / sizeof((array)[0])))
 #define RBAC                  "/apis/rbac.authorization.k8s.io/v1"
 #define APPS                  "/apis/apps/v1/namespaces/default"
 #define WEB                   DEPLOYMENTS "/web"
@@ -470,7 +470,7 @@ START_TEST(a_grant_allows_exactly_what_it_names)
     SAYS("`shoal access grant default --host-path /var/log --capability NET_ADMIN --host-port 81`");
     grant(EVERYWHERE, GROUP);
     post(tenant, DEPLOYMENTS, LOGGER, 201);
-    for (int i = 0; i < COUNT(others); i++) {
+    for (int i = 0; i < (int)ARRAY_LENGTH(others); i++) {
         patch(owner, WEB, others[i].patch, 403);
         patch(tenant, WEB, others[i].patch, 403);
         ck_assert_msg(others[i].remedy != NULL ? strstr(response.text, others[i].remedy) != NULL
@@ -560,11 +560,11 @@ int main(void)
     Suite *suite = suite_create("api/trust");
     TCase *tcase = tcase_create("trust");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, privileges_keep_tenants_out, 0, COUNT(privileges));
+    tcase_add_loop_test(tcase, privileges_keep_tenants_out, 0, ARRAY_LENGTH(privileges));
     tcase_add_loop_test(tcase, tenants_keep_privileges_out_after_they_have_left, 0,
-                        2 * COUNT(privileges));
+                        2 * (int)ARRAY_LENGTH(privileges));
     tcase_add_loop_test(tcase, a_tenant_can_only_view_while_privileges_remain, 0,
-                        COUNT(privileges) - 1);
+                        ARRAY_LENGTH(privileges) - 1);
     tcase_add_test(tcase, a_workload_from_an_older_agent_suspends_tenants);
     tcase_add_test(tcase, an_old_pod_counts_after_its_template_has_changed);
     tcase_add_loop_test(tcase, a_role_that_is_written_later_does_not_mix_them, 0, 2);
@@ -575,7 +575,7 @@ int main(void)
     tcase_add_test(tcase, a_wider_cluster_role_is_checked_like_its_bindings);
     tcase_add_loop_test(tcase, the_accounts_of_a_chart_are_trusted_with_it, 0, 3);
     tcase_add_test(tcase, only_an_administrator_changes_trust);
-    tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges, 0, 2 * COUNT(loans));
+    tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges, 0, 2 * (int)ARRAY_LENGTH(loans));
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
     tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
     tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);

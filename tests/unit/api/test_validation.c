@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -179,10 +180,9 @@ int main(void)
     Suite *suite = suite_create("api/validation");
     TCase *tcase = tcase_create("validation");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_create_gets_the_verdict_of_kubernetes, 0,
-                        sizeof(creates) / sizeof(creates[0]));
+    tcase_add_loop_test(tcase, a_create_gets_the_verdict_of_kubernetes, 0, ARRAY_LENGTH(creates));
     tcase_add_loop_test(tcase, a_value_that_cannot_work_is_accepted_with_a_warning, 0,
-                        sizeof(dubious) / sizeof(dubious[0]));
+                        ARRAY_LENGTH(dubious));
     tcase_add_test(tcase, a_new_rule_spares_the_objects_that_already_break_it);
     tcase_add_test(tcase, the_source_of_a_volume_is_immutable);
     tcase_add_test(tcase, names_that_are_longer_than_a_key_stay_distinct);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "changes/change_log.h"
@@ -238,7 +239,7 @@ START_TEST(a_list_and_a_watch_equal_the_final_list)
         {.url = QUOTAS, .selector = ""},
         {.url = "/apis/apps/v1/replicasets", .selector = "labelSelector=app%3Db"},
     };
-    const size_t count = sizeof(informers) / sizeof(informers[0]);
+    const size_t count = ARRAY_LENGTH(informers);
     prng_seed(&prng, (uint64_t)_i);
     changes_count = 0;
     rig_init(&rig);

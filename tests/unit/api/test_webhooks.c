@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "../core/existing_object.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -272,7 +273,7 @@ START_TEST(no_other_route_lets_a_user_write_objects)
     for (size_t i = 0; (route = route_at(i)) != NULL; i++) {
         bool is_known = route->method == HTTP1_GET || route->rule == RULE_OWNER ||
                         route->rule == RULE_OWNER_OR_NODE || route->rule == RULE_NODE;
-        for (size_t e = 0; e < sizeof(exempt) / sizeof(exempt[0]); e++)
+        for (size_t e = 0; e < ARRAY_LENGTH(exempt); e++)
             is_known = is_known || strstr(route->path, exempt[e]) != NULL;
         ck_assert_msg(is_known, "%s bypasses admission", route->path);
     }
@@ -404,7 +405,7 @@ START_TEST(a_patch_cannot_change_which_object_is_written)
     };
     POST(CONFIGMAPS, "{metadata: {name: a}}", 201);
     CONFIGURE(MUTATING, WEBHOOK("patch", ""));
-    for (size_t i = 0; i < sizeof(patches) / sizeof(patches[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(patches); i++) {
         patch = patches[i];
         CALL("PUT", CONFIGMAPS "/a", NULL, "{metadata: {name: a}}", i < 2 ? 400 : 500);
     }
@@ -423,7 +424,7 @@ START_TEST(an_invalid_response_follows_the_failure_policy)
                                 "{`patch`:`!`, `patchType`:`JSONPatch`}", deep};
     CONFIGURE(VALIDATING, WEBHOOK("lie", "objectSelector: {matchLabels: {a: b}}"));
     CONFIGURE(MUTATING, WEBHOOK("lie", "failurePolicy: Ignore"));
-    for (size_t i = 0; i < sizeof(lies) / sizeof(lies[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lies); i++) {
         lie = lies[i];
         POST(CONFIGMAPS, "{metadata: {generateName: a}}", 201);
         POST(CONFIGMAPS, "{metadata: {generateName: a, labels: {a: b}}}", 500);
@@ -640,7 +641,7 @@ START_TEST(one_user_cannot_use_up_the_calls_of_a_node)
                                      "{operations: ['*'], apiGroups: [''], apiVersions: [v1], "
                                      "resources: [configmaps]}",
                                      "timeoutSeconds: 1"));
-    const size_t count = sizeof(flood) / sizeof(flood[0]);
+    const size_t count = ARRAY_LENGTH(flood);
     for (size_t i = 0; i < count; i++) {
         begin_as(&flood[i], ann, "POST", SECRETS, "{metadata: {generateName: a}}");
         rig_turn(&rig, 1);

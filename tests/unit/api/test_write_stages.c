@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -429,10 +430,10 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(changes); i++)
         tcase_add_loop_test(tcase, changes[i], 0, 2);
     tcase_add_loop_test(tcase, a_write_resumes_where_it_stopped_or_where_validation_began, 0,
-                        sizeof(resumptions) / sizeof(resumptions[0]));
+                        ARRAY_LENGTH(resumptions));
     tcase_add_test(tcase, a_reply_during_a_timeout_does_not_resume_the_request);
     tcase_add_loop_test_raise_signal(tcase, a_write_cannot_commit_without_validation_and_review,
                                      SIGABRT, 0, 2);

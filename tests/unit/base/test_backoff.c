@@ -2,10 +2,12 @@
 
 #include <check.h>
 
+#include "base/array.h"
+
 START_TEST(pauses_double_up_to_the_limit)
 {
     static const uint64_t pauses_ms[] = {0, 40, 80, 160, 320, 500, 500};
-    for (size_t i = 0; i + 1 < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
+    for (size_t i = 0; i + 1 < ARRAY_LENGTH(pauses_ms); i++) {
         ck_assert_uint_eq(backoff_ms(i, 40, 500), pauses_ms[i]);
         ck_assert_uint_eq(backoff_next_ms(pauses_ms[i], 40, 500), pauses_ms[i + 1]);
     }

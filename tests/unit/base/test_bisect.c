@@ -1,13 +1,14 @@
 /* Tests the binary search against a linear one. */
 #include <check.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 
 /* Every prefix of an array with gaps and duplicates, and every key in and around it. */
 START_TEST(finds_the_first_item_that_is_not_before)
 {
     static const int items[] = {1, 1, 3, 4, 4, 4, 7, 9, 9};
-    for (size_t count = 0; count <= sizeof(items) / sizeof(items[0]); count++)
+    for (size_t count = 0; count <= ARRAY_LENGTH(items); count++)
         for (int key = 0; key <= 10; key++) {
             size_t at, expected = 0;
             while (expected < count && items[expected] < key)

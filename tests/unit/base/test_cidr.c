@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/cidr.h"
 
 enum outcome { INVALID, INSIDE, OUTSIDE };
@@ -43,7 +44,7 @@ int main(void)
 {
     Suite *suite = suite_create("base/cidr");
     TCase *tcase = tcase_create("cidr");
-    tcase_add_loop_test(tcase, parses_and_contains, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, parses_and_contains, 0, ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

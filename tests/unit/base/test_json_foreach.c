@@ -1,6 +1,7 @@
 /* Tests the loops over JSON containers, and the buffers that are freed at the end of a scope. */
 #include <check.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/json_foreach.h"
 
@@ -53,7 +54,7 @@ int main(void)
     Suite *suite = suite_create("base/json_foreach");
     TCase *tcase = tcase_create("json_foreach");
     tcase_add_loop_test(tcase, loops_skip_zero_and_stop_at_a_negative_number, 0,
-                        sizeof(rows) / sizeof(rows[0]));
+                        ARRAY_LENGTH(rows));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

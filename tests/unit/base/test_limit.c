@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/limit.h"
 
 static char documentation[32768];
@@ -66,8 +67,7 @@ int main(int argc, char **argv)
     Suite *suite = suite_create("base/limit");
     TCase *tcase = tcase_create("limit");
     tcase_add_loop_test(tcase, every_limit_is_complete_and_documented, 0, LIMITS_COUNT);
-    tcase_add_loop_test(tcase, the_warning_begins_at_80_percent, 0,
-                        sizeof(warnings) / sizeof(warnings[0]));
+    tcase_add_loop_test(tcase, the_warning_begins_at_80_percent, 0, ARRAY_LENGTH(warnings));
     tcase_add_test(tcase, a_share_shrinks_as_others_use_more);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

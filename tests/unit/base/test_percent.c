@@ -1,6 +1,7 @@
 /* Tests percent-encoding. */
 #include <check.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
 
@@ -73,8 +74,7 @@ int main(void)
     tcase_add_test(tcase, only_unreserved_and_kept_characters_stay);
     tcase_add_test(tcase, a_prefix_is_not_escaped_and_needs_a_text);
     tcase_add_test(tcase, every_byte_survives_a_round_trip);
-    tcase_add_loop_test(tcase, invalid_escapes_are_copied_and_reported, 0,
-                        sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, invalid_escapes_are_copied_and_reported, 0, ARRAY_LENGTH(rows));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
 
@@ -50,7 +51,7 @@ START_TEST(string_formats_are_validated)
         {podrules_is_request_target, "/a b", false},
         {podrules_is_request_target, "/a\r\n", false},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++)
         ck_assert_msg(rows[i].rule(rows[i].text) == rows[i].fits, "row %zu: \"%s\"", i,
                       rows[i].text != NULL ? rows[i].text : "(none)");
 }
@@ -63,7 +64,7 @@ START_TEST(string_lengths_are_validated)
         const char *before;
         size_t count; /* Maximum number of characters allowed. */
     } rows[] = {{podrules_is_label, "", 63}, {podrules_is_path, "/", 255}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         char *fits = repeated('a', rows[i].count, rows[i].before);
         char *too_long = repeated('a', rows[i].count + 1, rows[i].before);
         ck_assert(rows[i].rule(fits) && !rows[i].rule(too_long));

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "base/utf8.h"
 
@@ -35,7 +36,7 @@ START_TEST(code_points_get_their_shortest_form)
 {
     static const uint32_t edges[] = {0x7f, 0x80, 0x7ff, 0x800, 0xffff, 0x10000, 0x10ffff};
     struct buf out = BUF_INIT;
-    for (size_t i = 0; i < sizeof(edges) / sizeof(edges[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(edges); i++)
         utf8_append(&out, edges[i]);
     ck_assert_str_eq(buf_text(&out), "\x7f\xc2\x80\xdf\xbf\xe0\xa0\x80\xef\xbf\xbf"
                                      "\xf0\x90\x80\x80\xf4\x8f\xbf\xbf");
@@ -47,8 +48,7 @@ int main(void)
 {
     Suite *suite = suite_create("base/utf8");
     TCase *tcase = tcase_create("utf8");
-    tcase_add_loop_test(tcase, strings_are_truncated_or_repaired, 0,
-                        sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, strings_are_truncated_or_repaired, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, code_points_get_their_shortest_form);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

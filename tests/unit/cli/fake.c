@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -364,7 +365,7 @@ const char *fake_directory(void)
 
 const char *fake_file(const char *name, const char *text)
 {
-    ASSERT(paths_count < sizeof(paths) / sizeof(paths[0]));
+    ASSERT(paths_count < ARRAY_LENGTH(paths));
     char *path = paths[paths_count++];
     snprintf(path, sizeof(paths[0]), "%s/%s", fake_directory(), name);
     FILE *file = fopen(path, "wb");

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "cli/cli.h"
 
@@ -55,8 +56,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
 void fake_run_fini(struct fake_run *run);
 
 #define FAKE_RUN(script, ...)                                                                      \
-    fake_run_list((script), sizeof(script) / sizeof((script)[0]),                                  \
-                  (const char *const[]){__VA_ARGS__, NULL})
+    fake_run_list((script), ARRAY_LENGTH(script), (const char *const[]){__VA_ARGS__, NULL})
 /* Runs a command without an agent. Any request fails the test. */
 #define FAKE_RUN_ALONE(...) fake_run_list(NULL, 0, (const char *const[]){__VA_ARGS__, NULL})
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 #include "objects.h"
 
@@ -310,8 +311,7 @@ int main(void)
     tcase_add_test(tcase, test_apply_stops_at_a_rejection);
     tcase_add_test(tcase, test_apply_asks_before_the_first_change);
     tcase_add_test(tcase, test_apply_dry_run);
-    tcase_add_loop_test(tcase, test_apply_rejects_invalid_manifests, 0,
-                        sizeof(bad) / sizeof(bad[0]));
+    tcase_add_loop_test(tcase, test_apply_rejects_invalid_manifests, 0, ARRAY_LENGTH(bad));
     tcase_add_test(tcase, test_apply_of_directories);
     tcase_add_test(tcase, test_apply_rejects_non_manifests);
     tcase_add_test(tcase, test_delete_waits_for_the_pods);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/array.h"
+
 struct misuse {
     const char *arguments[6];
     int code;
@@ -129,7 +131,7 @@ START_TEST(test_requested_help_goes_to_stdout)
                                            {"image", "--help"},
                                            {"admin", "state", "-h"},
                                            {"help", "all"}};
-    for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(asked); i++) {
         struct fake_run run = fake_run_list(NULL, 0, asked[i]);
         ck_assert_int_eq(run.code, 0);
         ck_assert_str_eq(run.err, "");
@@ -148,7 +150,7 @@ START_TEST(test_help_fits_a_terminal)
 {
     static const char *const words[] = {"apply", "delete",  "get",        "describe", "status",
                                         "logs",  "version", "completion", "help"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
         struct fake_run run = FAKE_RUN_ALONE("help", words[i]);
         for (const char *line = run.out; *line != '\0'; line += strcspn(line, "\n") + 1)
             ck_assert_msg(strcspn(line, "\n") <= 110, "too long: %.200s", line);
@@ -218,8 +220,8 @@ int main(void)
 {
     Suite *suite = suite_create("cli/arguments");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, test_invalid_command_lines, 0, sizeof(misuses) / sizeof(misuses[0]));
-    tcase_add_loop_test(tcase, test_equivalent_command_lines, 0, sizeof(uses) / sizeof(uses[0]));
+    tcase_add_loop_test(tcase, test_invalid_command_lines, 0, ARRAY_LENGTH(misuses));
+    tcase_add_loop_test(tcase, test_equivalent_command_lines, 0, ARRAY_LENGTH(uses));
     tcase_add_test(tcase, test_requested_help_goes_to_stdout);
     tcase_add_test(tcase, test_help_fits_a_terminal);
     tcase_add_test(tcase, test_overview_fits_one_screen_and_starts_like_the_readme);

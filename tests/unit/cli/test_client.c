@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 
 static struct client *make(const struct fake_exchange *script, size_t count)
@@ -15,7 +16,7 @@ static struct client *make(const struct fake_exchange *script, size_t count)
     return client;
 }
 
-#define MAKE(script) make((script), sizeof(script) / sizeof((script)[0]))
+#define MAKE(script) make((script), ARRAY_LENGTH(script))
 
 static void end(struct client *client)
 {
@@ -288,7 +289,7 @@ int main(void)
     tcase_add_test(tcase, test_a_get_is_retried_once_on_a_stale_connection);
     tcase_add_test(tcase, test_a_first_get_is_not_retried);
     tcase_add_test(tcase, test_a_request_is_retried_after_retry_after);
-    tcase_add_loop_test(tcase, test_failures, 0, sizeof(failures) / sizeof(failures[0]));
+    tcase_add_loop_test(tcase, test_failures, 0, ARRAY_LENGTH(failures));
     tcase_add_test(tcase, test_stopping_early_succeeds_and_reconnects);
     tcase_add_test(tcase, test_the_body_of_a_failure_does_not_go_to_on_body);
     tcase_add_test(tcase, test_uploads);

@@ -1,6 +1,7 @@
 /* Tests where replicas run, and how the commands explain it. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "cluster.h"
 
@@ -20,7 +21,7 @@ static int most_together(const char *app)
 START_TEST(replicas_go_up_and_down)
 {
     static const int counts[] = {3, 12, 1, 0};
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(counts); i++) {
         APPLY(2, WORKLOAD(.replicas = counts[i]));
         cluster_run(3000);
         ck_assert_int_eq(ready_pods(4, NULL, 0), counts[i]);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cluster.h"
 #include "shoal/coordinator.h"
 
@@ -123,8 +124,7 @@ int main(void)
     tcase_add_test(tcase, wait_does_not_accept_the_previous_version);
     tcase_add_loop_test(tcase, undo_returns_to_the_version_before_the_write, 0, 3);
     tcase_add_test(tcase, the_history_ends_with_the_write);
-    tcase_add_loop_test(tcase, every_read_by_name_includes_the_write, 0,
-                        sizeof(urls) / sizeof(urls[0]));
+    tcase_add_loop_test(tcase, every_read_by_name_includes_the_write, 0, ARRAY_LENGTH(urls));
     tcase_add_test(tcase, the_read_includes_the_write_after_its_coordinator_has_failed);
     tcase_add_test(tcase, a_minority_serves_its_own_copy);
     return cluster_main("cli/cluster_reads", tcase);

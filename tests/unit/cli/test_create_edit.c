@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 #include "objects.h"
 
@@ -208,7 +209,7 @@ START_TEST(test_create_secret)
                    "r.example", "--docker-username", "u", "--docker-password", "p", "--dry-run");
     ck_assert_str_eq(run.out, "secret/r created (dry run)\n");
     fake_run_fini(&run);
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(wrong); i++) {
         run = fake_run_list(NULL, 0, wrong[i]);
         ck_assert_int_eq(run.code, 2);
         fake_run_fini(&run);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/limit.h"
 #include "base/memory.h"
@@ -192,7 +193,7 @@ int main(void)
     tcase_add_loop_test(tcase, every_hint_has_a_text_whose_commands_run, 0, 3);
     tcase_add_test(tcase, every_limit_has_a_hint);
     tcase_add_loop_test(tcase, a_name_that_needs_quoting_is_left_out, 0,
-                        sizeof(hostile_names) / sizeof(hostile_names[0]));
+                        ARRAY_LENGTH(hostile_names));
     tcase_add_test(tcase, long_names_do_not_cut_off_a_command);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "fake.h"
 #include "objects.h"
@@ -27,7 +28,7 @@ START_TEST(test_describe_pod)
     };
     struct fake_run run = FAKE_RUN(script, "describe", "pod", "eater");
     ck_assert_int_eq(run.code, 0);
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++)
         EXPECT_HAS(run.out, parts[i]);
     EXPECT_HAS_NOT(run.out, "\033");
     fake_run_fini(&run);
@@ -773,7 +774,7 @@ int main(void)
     tcase_add_test(tcase, test_status_of_a_user_with_one_namespace);
     tcase_add_test(tcase, test_status_as_json_includes_the_objects);
     tcase_add_test(tcase, test_status_of_a_user_with_a_binding);
-    tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));
+    tcase_add_loop_test(tcase, test_status_check, 0, ARRAY_LENGTH(checks));
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);
     tcase_add_test(tcase, test_top_shows_gpus);

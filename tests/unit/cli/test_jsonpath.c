@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/jsonpath.h"
 
 static const char document_text[] =
@@ -120,9 +121,8 @@ int main(void)
 {
     Suite *suite = suite_create("cli/jsonpath");
     TCase *tcase = tcase_create("jsonpath");
-    tcase_add_loop_test(tcase, a_template_prints, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_loop_test(tcase, syntax_errors_are_reported, 0,
-                        sizeof(mistakes) / sizeof(mistakes[0]));
+    tcase_add_loop_test(tcase, a_template_prints, 0, ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, syntax_errors_are_reported, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_single_path_needs_no_braces);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -1,6 +1,7 @@
 /* Tests the commands for off-site backups. */
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 #include "model/object/volume.h"
 
@@ -845,7 +846,7 @@ int main(void)
     tcase_add_test(tcase, the_newest_backup_decides_about_the_provider_and_its_users);
     tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);
     tcase_add_loop_test(tcase, no_user_gets_access_without_the_policies_that_limit_it, 0,
-                        sizeof(policies) / sizeof(policies[0]));
+                        ARRAY_LENGTH(policies));
     tcase_add_test(tcase, an_old_backup_brings_back_no_removed_receiver);
     tcase_add_test(tcase, the_records_of_restored_credentials_come_from_the_newest_backup);
     tcase_add_test(tcase, the_volume_of_a_skipped_pvc_is_kept_for_it);

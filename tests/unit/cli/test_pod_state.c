@@ -4,6 +4,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 
 #define NOW_WALL_MS ((wall_ms_t)1769860800000) /* 2026-01-31T12:00:00Z */
@@ -138,7 +139,7 @@ int main(void)
 {
     Suite *suite = suite_create("cli/pod_state");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, test_state, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, test_state, 0, ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "fake.h"
 #include "project/up_reach.h"
@@ -629,16 +630,15 @@ int main(void)
     tcase_add_test(tests, up_keeps_a_directory_in_its_volume);
     tcase_add_test(tests, down_keeps_the_volumes_of_a_namesake_that_is_down);
     tcase_add_loop_test(tests, down_leaves_the_project_of_another_directory_alone, 0,
-                        sizeof(origins) / sizeof(origins[0]));
+                        ARRAY_LENGTH(origins));
     tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);
     tcase_add_test(tests, up_asks_before_a_volume_chooses_the_node_of_a_host_directory);
     tcase_add_test(tests, down_deletes_one_off_pods);
     tcase_add_test(tests, up_needs_its_external_volumes);
     tcase_add_loop_test(tests, a_user_who_cannot_record_a_host_directory_names_its_node, 0, 2);
-    tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0,
-                        sizeof(hosts) / sizeof(hosts[0]));
+    tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0, ARRAY_LENGTH(hosts));
     tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,
-                        sizeof(pulls) / sizeof(pulls[0]));
+                        ARRAY_LENGTH(pulls));
     tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
@@ -648,7 +648,7 @@ int main(void)
     tcase_add_test(tests, up_refuses_a_volume_that_is_being_deleted);
     tcase_add_test(tests, up_never_asks_for_less_than_a_volume_has);
     tcase_add_loop_test(tests, rollback_chooses_the_last_other_revision_that_succeeded, 0,
-                        sizeof(histories) / sizeof(histories[0]));
+                        ARRAY_LENGTH(histories));
     tcase_add_test(tests, collection_spares_what_a_concurrent_up_has_reserved);
     tcase_add_test(tests, a_url_has_the_port_of_a_local_cluster_unless_it_is_standard);
     suite_add_tcase(suite, tests);

@@ -1,6 +1,7 @@
 /* Tests `shoal restore` for selected objects. */
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 
 #define NAMESPACE  "/api/v1/namespaces/shop"
@@ -83,7 +84,7 @@ static int each_object(const char *file, const char *data_dir,
                                      json_t *object, bool is_sealed),
                        void *context, struct error *error)
 {
-    for (size_t i = 0; i < sizeof(backup) / sizeof(backup[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(backup); i++) {
         const uint8_t uid[16] = {[6] = backup[i].is_generated ? 0x80 : 0x40};
         json_t *object = json_loads(backup[i].body, 0, NULL);
         wall_ms_t created_wall_ms = strstr(backup[i].key, "/older") != NULL ? 1 : 2;
@@ -391,8 +392,7 @@ int main(void)
     tcase_add_test(tcase, a_custom_object_is_restored_with_its_definition_and_status);
     tcase_add_loop_test(tcase, a_pvc_names_the_existing_volume_that_it_had, 0, 4);
     tcase_add_loop_test(tcase, a_webhook_is_restored_last_and_only_with_its_pods, 0, 2);
-    tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0,
-                        sizeof(mistakes) / sizeof(mistakes[0]));
+    tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0, ARRAY_LENGTH(mistakes));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

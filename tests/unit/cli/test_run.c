@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "fake.h"
 
 START_TEST(a_dry_run_prints_the_objects)
@@ -85,7 +86,7 @@ int main(void)
     Suite *suite = suite_create("cli/run");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, a_dry_run_prints_the_objects);
-    tcase_add_loop_test(tcase, mistakes_send_nothing, 0, sizeof(mistakes) / sizeof(mistakes[0]));
+    tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
     suite_add_tcase(suite, tcase);

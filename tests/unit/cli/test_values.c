@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
@@ -325,8 +326,8 @@ START_TEST(test_order_of_names)
 {
     static const char *const names[] = {"",   "0",   "09",    "1",      "9a",   "10",   "a",
                                         "a-", "a-2", "a-2-9", "a-2-10", "a-10", "a-11", "a-b"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        for (size_t j = 0; j < sizeof(names) / sizeof(names[0]); j++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        for (size_t j = 0; j < ARRAY_LENGTH(names); j++) {
             const int order = output_compare_names(names[i], names[j]);
             ck_assert_msg((order < 0) == (i < j) && (order > 0) == (i > j), "%s, %s", names[i],
                           names[j]);
@@ -339,9 +340,9 @@ START_TEST(test_ssh_words)
     static const char *const valid[] = {"host", "a.b@10.0.0.1", "ssh://me@[fe80::1%eth0]:2222"};
     static const char *const invalid[] = {"", "-oProxyCommand", "me@-x", "a b", "$(id)", "a;b"};
     struct buf script = BUF_INIT;
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(valid); i++)
         ck_assert(ssh_destination_is_valid(valid[i]));
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++)
         ck_assert(!ssh_destination_is_valid(invalid[i]));
     ssh_quote(&script, "it's $x\\");
     ck_assert_str_eq(buf_text(&script), "'it'\\''s $x'\\\\''");
@@ -349,8 +350,7 @@ START_TEST(test_ssh_words)
 }
 END_TEST
 
-#define ADD(name, table)                                                                           \
-    tcase_add_loop_test(tcase, name, 0, (int)(sizeof(table) / sizeof((table)[0])))
+#define ADD(name, table) tcase_add_loop_test(tcase, name, 0, (int)ARRAY_LENGTH(table))
 
 int main(void)
 {

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "fake.h"
 #include "objects.h"
 
@@ -488,7 +489,7 @@ int main(void)
     Suite *suite = suite_create("cli/volume");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, a_harmful_request_is_repeated_only_with_consent, 0,
-                        sizeof(answers) / sizeof(answers[0]));
+                        ARRAY_LENGTH(answers));
     tcase_add_test(tcase, no_node_is_cordoned_before_all_drains_are_confirmed);
     tcase_add_test(tcase, claims_are_joined_with_nodes_and_pods);
     tcase_add_test(tcase, nodes_may_be_forbidden);
@@ -497,8 +498,7 @@ int main(void)
     tcase_add_test(tcase, a_failed_early_copy_stops_no_pod);
     tcase_add_test(tcase, move_waits_for_a_busy_target);
     tcase_add_test(tcase, move_whose_response_is_lost_has_succeeded);
-    tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0,
-                        sizeof(obstacles) / sizeof(obstacles[0]));
+    tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0, ARRAY_LENGTH(obstacles));
     tcase_add_test(tcase, move_of_a_missing_claim_sends_no_other_request);
     tcase_add_test(tcase, leave_moves_volumes_to_nodes_where_their_pods_can_run);
     tcase_add_test(tcase, move_refuses_to_stop_a_pod_without_a_controller);

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -143,7 +144,7 @@ int main(void)
     Suite *suite = suite_create("cmd/commands");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, test_token);
-    tcase_add_loop_test(tcase, test_agent_command_line, 0, sizeof(agents) / sizeof(agents[0]));
+    tcase_add_loop_test(tcase, test_agent_command_line, 0, ARRAY_LENGTH(agents));
     tcase_add_test(tcase, test_help_of_all_commands);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

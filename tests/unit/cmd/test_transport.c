@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -263,8 +264,7 @@ int main(void)
     tcase_add_test(tcase, test_unix_socket_carries_large_transfers);
     tcase_add_test(tcase, test_unix_response_before_the_end_of_the_request);
     tcase_add_test(tcase, test_unix_socket_without_a_listener);
-    tcase_add_loop_test(tcase, test_bad_addresses, 0,
-                        sizeof(bad_addresses) / sizeof(bad_addresses[0]));
+    tcase_add_loop_test(tcase, test_bad_addresses, 0, ARRAY_LENGTH(bad_addresses));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
@@ -283,7 +284,7 @@ int main(void)
     tcase_add_test(tcase, affinity_rules_share_one_limit);
     tcase_add_test(tcase, checks_between_fields_wait_until_the_fields_are_valid);
     tcase_add_loop_test(tcase, annotations_are_validated_in_objects_and_templates, 0,
-                        sizeof(annotations) / sizeof(annotations[0]));
+                        ARRAY_LENGTH(annotations));
     tcase_add_test(tcase, a_grid_cannot_blow_up_its_template);
     tcase_add_test(tcase, parameters_cannot_blow_up_a_step);
     tcase_add_test(tcase, long_lists_are_rejected_before_they_are_merged);

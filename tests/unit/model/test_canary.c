@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/object/canary.h"
 
 START_TEST(steps_have_weights_and_pauses)
@@ -14,7 +15,7 @@ START_TEST(steps_have_weights_and_pauses)
     ck_assert_uint_eq(steps.count, 3);
     ck_assert_uint_eq(steps.items[0].pause_ms, 90000);
     ck_assert_uint_eq(steps.items[1].pause_ms, 5400000);
-    for (size_t i = 0; i < sizeof(weights) / sizeof(weights[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(weights); i++)
         ck_assert_uint_eq(model_canary_step_at(&steps, weights[i][0]), weights[i][1]);
 }
 END_TEST
@@ -36,7 +37,7 @@ START_TEST(wrong_steps_are_rejected)
          "16:1s,17:1s,18:1s,19:1s,20:1s,21",
          "at most 20 steps"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         struct model_canary_steps steps;
         struct error error = ERROR_INIT;
         ck_assert_msg(model_canary_steps_parse(rows[i][0], 100, &steps, &error) < 0 &&

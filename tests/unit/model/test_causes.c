@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/decode/endpoints.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
@@ -213,14 +214,14 @@ int main(void)
     Suite *suite = suite_create("model/causes");
     TCase *cases = tcase_create("causes");
     tcase_add_loop_test(cases, a_rejected_request_has_the_causes_of_kubernetes, 0,
-                        sizeof(rejected) / sizeof(rejected[0]));
+                        ARRAY_LENGTH(rejected));
     tcase_add_loop_test(cases, only_a_request_may_have_a_value_that_cannot_work, 0,
-                        sizeof(dubious) / sizeof(dubious[0]));
+                        ARRAY_LENGTH(dubious));
     tcase_add_test(cases, a_node_reads_dubious_values_safely);
     tcase_add_test(cases, services_skip_dubious_endpoints);
     tcase_add_test(cases, a_manual_selector_replaces_the_generated_labels);
     tcase_add_loop_test(cases, a_workload_from_an_earlier_release_still_loads, 0,
-                        sizeof(ratcheted) / sizeof(ratcheted[0]));
+                        ARRAY_LENGTH(ratcheted));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "model/cel.h"
 #include "support.h"
 
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 #define DIRECTORY    MANIFESTS "/../cel/"
 #define STEPS        20000000
 
@@ -254,9 +254,9 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, reset, NULL);
     tcase_add_test(tcase, results_and_costs_are_those_of_kube_apiserver);
-    tcase_add_loop_test(tcase, a_hostile_expression_meets_a_limit, 0, COUNT(hostile));
+    tcase_add_loop_test(tcase, a_hostile_expression_meets_a_limit, 0, ARRAY_LENGTH(hostile));
     tcase_add_test(tcase, the_budget_cannot_be_absorbed);
-    tcase_add_loop_test(tcase, slow_functions_are_charged_for_their_work, 0, COUNT(slow));
+    tcase_add_loop_test(tcase, slow_functions_are_charged_for_their_work, 0, ARRAY_LENGTH(slow));
     tcase_add_test(tcase, a_transition_rule_sees_the_old_resource);
     tcase_add_test(tcase, a_policy_variable_is_evaluated_once_and_on_demand);
     suite_add_tcase(suite, tcase);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/load.h"
 #include "model/pod/process.h"
 
@@ -101,7 +102,7 @@ START_TEST(references_and_missing_keys)
     json_t *names = model_config_names(&pod);
     ck_assert_uint_eq(json_object_size(names), 4);
     json_decref(names);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct error error = ERROR_INIT;
         json_t *configs = configs_of(cases[i].a, cases[i].s);
         int result = model_config_check(&pod, configs, &error);
@@ -262,7 +263,7 @@ int main(void)
     tcase_add_test(tcase, references_and_missing_keys);
     tcase_add_test(tcase, files_of_volumes);
     tcase_add_loop_test(tcase, a_token_has_the_mode_that_the_kubelet_gives_it, 0,
-                        sizeof(token_modes) / sizeof(token_modes[0]));
+                        ARRAY_LENGTH(token_modes));
     tcase_add_test(tcase, files_share_one_size_limit);
     tcase_add_test(tcase, variables);
     suite_add_tcase(suite, tcase);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
@@ -129,7 +130,7 @@ START_TEST(requests_are_counted_as_kubernetes_counts_them)
                                                                         "memory: 2}") "]",
          4000, 9, 0, 0},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         /* A Pod has its default requests filled in and a template does not. Both give the same
          * totals. */
         for (int template = 0; template <2; template ++) {
@@ -206,7 +207,7 @@ START_TEST(the_template_hash_covers_the_pod_spec)
          true},
         {POD(ONE), POD("containers: [{name: a, image: \"a:2\"}]"), false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_workload before = workload_of(cases[i].before);
         struct model_workload after = workload_of(cases[i].after);
         ck_assert_msg((before.template_hash == after.template_hash) == cases[i].same, "case %zu",
@@ -264,7 +265,7 @@ START_TEST(strategies_resolve_as_kubernetes_rounds)
         {"{rollingUpdate: {maxSurge: 9999%, maxUnavailable: 1}}", 100000, 100000, 1},
         {"{type: Recreate}", 5, 0, 5},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf text = BUF_INIT;
         buf_printf(&text, DEPLOYMENT("", "strategy: %s, ", "", ONE), cases[i].strategy);
         struct model_workload workload = workload_of(buf_text(&text));
@@ -292,7 +293,7 @@ START_TEST(metadata_changes_keep_the_generation)
         {DEPLOYMENT("", "", "", ONE), DEPLOYMENT("", "replicas: 1, ", "", ONE), false},
         {DEPLOYMENT("", "", "", ONE), DEPLOYMENT("", "", ", x: z", ONE), true},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_object before = load_one(cases[i].before), after = load_one(cases[i].after);
         ck_assert_msg(model_changed(canonical_bytes(&before), canonical_bytes(&after)) ==
                           cases[i].changed,
@@ -349,7 +350,7 @@ START_TEST(bytes_that_are_not_canonical_are_rejected)
         "\"image\":"
         "\"a\"}],\"restartPolicy\":\"Sometimes\"}}",
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct bytes bytes = {.data = (const uint8_t *)cases[i], .size_bytes = strlen(cases[i])};
         struct model_workload workload;
         struct model_pod pod;

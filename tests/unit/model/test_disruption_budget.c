@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "model/decode/disruption_budget.h"
 
@@ -55,7 +56,7 @@ START_TEST(allows_evicting_unhealthy_pods)
          false},
         {"{\"minAvailable\":2,\"unhealthyPodEvictionPolicy\":\"AlwaysAllow\"}", 1, false, true},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct model_budget_pods pods = {3, 3, cases[i].healthy_count};
         KUBE_LOCAL(pod_disruption_budget_spec, spec, bytes_of_string(cases[i].spec));
         struct model_budget budget = model_budget_of(spec);
@@ -79,7 +80,7 @@ START_TEST(selects_by_labels)
         {"{\"minAvailable\":1,\"selector\":{\"matchLabels\":{\"app\":\"db\"}}}", false},
     };
     json_t *pod = json_pack("{s:{s:{s:s}}}", "metadata", "labels", "app", "web");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         KUBE_LOCAL(pod_disruption_budget_spec, spec, bytes_of_string(cases[i].spec));
         struct model_budget budget = model_budget_of(spec);
         ck_assert_int_eq(model_budget_selects(&budget, pod), cases[i].selects);
@@ -92,7 +93,7 @@ int main(void)
 {
     Suite *suite = suite_create("model/disruption_budget");
     TCase *tcase = tcase_create("disruption_budget");
-    tcase_add_loop_test(tcase, counts_as_kubernetes_does, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, counts_as_kubernetes_does, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, allows_evicting_unhealthy_pods);
     tcase_add_test(tcase, selects_by_labels);
     suite_add_tcase(suite, tcase);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/encoding/yaml_writer.h"
@@ -87,7 +88,7 @@ START_TEST(plain_scalars_match_kubernetes_tools)
         {"[&x {a: &y [1]}, *x, *y]", "[{\"a\":[1]},{\"a\":[1]},[1]]"},
         {"[&x 1, &x 2, *x]", "[1,2,2]"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_documents documents = parse(cases[i].yaml);
         if (strcmp(cases[i].json, "[~]") == 0) {
             ck_assert_uint_eq(documents.count, 0);
@@ -121,7 +122,7 @@ START_TEST(documents_are_counted_and_lists_flattened)
         {"{kind: Listing, items: [1, 2]}", 1},
         {"{kind: List, items: [{kind: List, items: [1, 2]}]}", 1},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_documents documents = parse(cases[i].text);
         ck_assert_msg(documents.count == cases[i].count, "%s: %zu", cases[i].text, documents.count);
         model_documents_fini(&documents);
@@ -221,7 +222,7 @@ START_TEST(yaml_round_trips)
         "{\"yes\":1,\"1\":2,\"\":3,\"a b\":4,\"<<\":5,\"a: b\":6,\"null\":7}",
         "[\"\\ufeffbom\",\"trailing \\n\",\"x\\n  \\ny\",\"line\\n \",\"\\u00a0\"]",
     };
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++) {
         json_t *json = json_loads(texts[i], 0, NULL);
         ck_assert_msg(json != NULL, "%s", texts[i]);
         struct buf yaml = BUF_INIT;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_skip.h"
 #include "base/memory.h"
@@ -229,10 +230,8 @@ int main(void)
 {
     Suite *suite = suite_create("model/fast_parser");
     TCase *tcase = tcase_create("fast_parser");
-    tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0,
-                        sizeof(samples) / sizeof(samples[0]));
-    tcase_add_loop_test(tcase, a_request_parses_as_in_yaml, 0,
-                        sizeof(samples) / sizeof(samples[0]));
+    tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0, ARRAY_LENGTH(samples));
+    tcase_add_loop_test(tcase, a_request_parses_as_in_yaml, 0, ARRAY_LENGTH(samples));
     tcase_add_loop_test(tcase, deep_nesting_is_limited_as_in_jansson, 0, 4);
     tcase_add_test(tcase, a_request_has_limits_and_may_repeat_keys);
     tcase_add_test(tcase, a_copy_shares_no_list_or_map);

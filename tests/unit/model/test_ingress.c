@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
@@ -263,17 +264,16 @@ int main(void)
     Suite *suite = suite_create("model/ingress");
     TCase *tcase = tcase_create("ingress");
     tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
-    tcase_add_loop_test(tcase, the_longer_timeout_wins, 0, sizeof(timeouts) / sizeof(timeouts[0]));
-    tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0,
-                        sizeof(redirects) / sizeof(redirects[0]));
+    tcase_add_loop_test(tcase, the_longer_timeout_wins, 0, ARRAY_LENGTH(timeouts));
+    tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0, ARRAY_LENGTH(redirects));
     tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,
-                        sizeof(foreign) / sizeof(foreign[0]));
+                        ARRAY_LENGTH(foreign));
     tcase_add_test(tcase, a_path_pattern_may_contain_a_question_mark);
     tcase_add_test(tcase, a_controller_name_may_have_several_segments);
     tcase_add_test(tcase, access_annotations_are_decoded);
-    tcase_add_loop_test(tcase, auth_urls_are_decoded, 0, sizeof(servers) / sizeof(servers[0]));
+    tcase_add_loop_test(tcase, auth_urls_are_decoded, 0, ARRAY_LENGTH(servers));
     tcase_add_loop_test(tcase, invalid_access_annotations_fail_closed, 0,
-                        sizeof(unenforceable) / sizeof(unenforceable[0]));
+                        ARRAY_LENGTH(unenforceable));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

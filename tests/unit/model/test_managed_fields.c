@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -390,7 +391,7 @@ START_TEST(client_field_sets_are_validated)
     const struct model_writer writer = {"b", "v1", "", "T", NULL};
     struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
     write(&run, &(struct step){APPLY, "a", "{" POD "{'name':'m','image':'i:1'}" END "}", NULL});
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(bad); i++) {
         json_t *request = json_deep_copy(run.live);
         json_object_set_new(json_array_get(field_at(request, "metadata.managedFields"), 0),
                             "fieldsV1", parse(bad[i]));
@@ -411,11 +412,11 @@ int main(void)
 {
     Suite *suite = suite_create("model/managed_fields");
     TCase *test = tcase_create("managed_fields");
-    tcase_add_loop_test(test, managers_share_an_object, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(test, managers_share_an_object, 0, ARRAY_LENGTH(cases));
     tcase_add_test(test, an_unchanged_apply_changes_nothing);
     tcase_add_test(test, many_updaters_become_one_entry);
     tcase_add_loop_test(test, a_creator_owns_what_it_does_in_kubernetes, 0,
-                        sizeof(creations) / sizeof(creations[0]));
+                        ARRAY_LENGTH(creations));
     tcase_add_test(test, managers_conflict_across_api_versions);
     tcase_add_test(test, parts_of_an_atomic_value_stand_for_the_value);
     tcase_add_test(test, client_field_sets_are_validated);

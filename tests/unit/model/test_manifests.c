@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "support.h"
 
@@ -208,7 +209,7 @@ START_TEST(limits_are_enforced)
         {"--- 1\n--- 2\n", {99, 9, 1, 9, 9}, "f:2:5: more than 1 documents in one file"},
         {"{kind: List, items: [1, 2]}", {99, 9, 1, 9, 9}, "f:1:25: more than 1 documents"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char *complaint =
             first_complaint(cases[i].text, strlen(cases[i].text), NULL, &cases[i].limits);
         ck_assert_msg(strncmp(complaint, cases[i].complaint, strlen(cases[i].complaint)) == 0,
@@ -357,7 +358,7 @@ START_TEST(immutable_fields_cannot_change)
         {JOB("true", "", ""), JOB("true", "", "serviceAccountName: a"), "spec.template"},
         {JOB("false", "", ""), JOB("true", "", "nodeSelector: {a: b}"), "spec.template"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_issues issues;
         int allowed = update(cases[i].before, cases[i].after, &issues);
         ck_assert_int_eq(allowed, cases[i].path == NULL ? 0 : -1);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../../../src/model/validation/own_names.h"
+#include "base/array.h"
 #include "model/schema/explain.h"
 #include "support.h"
 
@@ -179,7 +180,7 @@ static const char *const meanings[][2] = {
 
 static const char *meaning_of(const char *name)
 {
-    for (size_t i = 0; i < sizeof(meanings) / sizeof(*meanings); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(meanings); i++)
         if (strcmp(meanings[i][0], name) == 0)
             return meanings[i][1];
     ck_abort_msg("add %s to `meanings`", name);
@@ -244,7 +245,7 @@ int main(void)
     Suite *suite = suite_create("model/own_names");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, a_name_at_the_wrong_level_causes_a_warning, 0,
-                        sizeof(placements) / sizeof(*placements));
+                        ARRAY_LENGTH(placements));
     tcase_add_test(tcase, the_page_of_annotations_is_current);
     tcase_add_test(tcase, the_page_of_kinds_is_current);
     suite_add_tcase(suite, tcase);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/kind.h"
 #include "model/patch/patch.h"
 
@@ -190,16 +191,14 @@ START_TEST(strategic_patches)
 }
 END_TEST
 
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
-
 int main(void)
 {
     Suite *suite = suite_create("model/patch");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, json_patches, 0, COUNT(json_cases));
+    tcase_add_loop_test(tcase, json_patches, 0, ARRAY_LENGTH(json_cases));
     tcase_add_test(tcase, copies_of_copies_are_limited);
-    tcase_add_loop_test(tcase, merge_patches, 0, COUNT(merge_cases));
-    tcase_add_loop_test(tcase, strategic_patches, 0, COUNT(strategic_cases));
+    tcase_add_loop_test(tcase, merge_patches, 0, ARRAY_LENGTH(merge_cases));
+    tcase_add_loop_test(tcase, strategic_patches, 0, ARRAY_LENGTH(strategic_cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

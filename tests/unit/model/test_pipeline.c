@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
@@ -148,7 +149,7 @@ int main(void)
     Suite *suite = suite_create("model/pipeline");
     TCase *tcase = tcase_create("pipeline");
     tcase_add_loop_test(tcase, conditions_compare_numbers_exactly_and_strings_literally, 0,
-                        sizeof(conditions) / sizeof(conditions[0]));
+                        ARRAY_LENGTH(conditions));
     tcase_add_test(tcase, outputs_are_named_lines);
     tcase_add_test(tcase, a_truncated_line_is_not_an_output);
     tcase_add_test(tcase, a_run_takes_steps_and_defaults_from_its_pipeline);

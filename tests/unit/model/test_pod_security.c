@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/admission/grants.h"
 #include "model/admission/pod_security.h"
@@ -179,7 +180,7 @@ static void check_row(const struct row *row)
 
 START_TEST(each_rule_rejects_only_its_violations)
 {
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++)
         check_row(&rows[i]);
 }
 END_TEST
@@ -241,7 +242,7 @@ START_TEST(a_workload_lists_its_privileges)
          "volumes: [{name: shoal-device-v, hostPath: {path: /dev/sda}}]",
          {"hostPath", "privileged", "capabilities", "seccomp"}},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf text = BUF_INIT;
         struct model_objects objects;
         struct model_issues issues;

@@ -4,6 +4,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "model/decode/pod.h"
@@ -176,7 +177,7 @@ static json_t *random_value(struct prng *prng)
     case 7:
         return json_array();
     default:
-        return json_string(texts[prng_below(prng, sizeof(texts) / sizeof(texts[0]))]);
+        return json_string(texts[prng_below(prng, ARRAY_LENGTH(texts))]);
     }
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/load.h"
@@ -156,7 +157,7 @@ int main(void)
     tcase_add_test(tcase, kubectl_creates_a_deployment);
     tcase_add_test(tcase, a_truncated_body_is_rejected);
     tcase_add_test(tcase, the_number_of_values_is_limited);
-    tcase_add_loop_test(tcase, fields_are_found_by_number, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, fields_are_found_by_number, 0, ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

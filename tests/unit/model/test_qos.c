@@ -1,6 +1,7 @@
 /* Tests QoS classes and OOM score adjustments. */
 #include <check.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "model/decode/pod.h"
 
@@ -68,7 +69,7 @@ int main(void)
 {
     Suite *suite = suite_create("model/qos");
     TCase *cases = tcase_create("qos");
-    tcase_add_loop_test(cases, follows_requests_and_limits, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(cases, follows_requests_and_limits, 0, ARRAY_LENGTH(rows));
     tcase_add_test(cases, a_pod_requests_its_largest_phase);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);

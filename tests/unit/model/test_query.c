@@ -4,6 +4,8 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
+
 static const char pod[] =
     "{\"metadata\":{\"name\":\"web-0\",\"labels\":{\"app\":\"web\",\"tier\":\"front\","
     "\"example.com/x\":\"\"}},\"status\":{\"phase\":\"Running\"}}";
@@ -68,7 +70,7 @@ int main(void)
 {
     Suite *suite = suite_create("model/query");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, selectors, 0, (int)(sizeof(cases) / sizeof(cases[0])));
+    tcase_add_loop_test(tcase, selectors, 0, (int)ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
@@ -132,7 +133,7 @@ START_TEST(invalid_schedules_are_rejected)
         {"@every 5m", "*/5 * * * *"},
         {"TZ=UTC 0 0 * * *", "timeZone"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_schedule schedule;
         struct error error = ERROR_INIT;
         ck_assert_msg(model_schedule_parse(cases[i].schedule, &schedule, &error) < 0, "%s",
@@ -149,7 +150,7 @@ START_TEST(unknown_zones_are_rejected)
         "Berlin", "europe/berlin",    "Local", "Europe/Berlin ",
         " ",      "Africa/Casablanca" /* Follows the lunar calendar. */};
     struct model_schedule schedule = schedule_of("@daily", "Europe/Berlin");
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(wrong); i++) {
         struct error error = ERROR_INIT;
         ck_assert_msg(model_schedule_set_zone(&schedule, wrong[i], &error) < 0, "%s", wrong[i]);
     }
@@ -160,8 +161,7 @@ int main(void)
 {
     Suite *suite = suite_create("model/schedule");
     TCase *tcase = tcase_create("schedule");
-    tcase_add_loop_test(tcase, a_schedule_has_known_dates, 0,
-                        (int)(sizeof(dates) / sizeof(dates[0])));
+    tcase_add_loop_test(tcase, a_schedule_has_known_dates, 0, (int)ARRAY_LENGTH(dates));
     tcase_add_loop_test(tcase, no_time_is_missed_in_a_year, 0, 7);
     tcase_add_test(tcase, invalid_schedules_are_rejected);
     tcase_add_test(tcase, unknown_zones_are_rejected);

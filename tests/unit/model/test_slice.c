@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 
 #define DOCUMENTS_COUNT 500
-#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
 
 static const char *const keys[] = {"a", "ab", "b", "", "a,b", "}"};
 static const char *const texts[] = {"", "a", "\\", "\"", "\\\"", "\",\"a\":1", "]}", "{[", "é\n"};
@@ -20,14 +20,14 @@ static json_t *draw(struct prng *prng, unsigned depth)
     if (type == 0)
         return json_integer((json_int_t)prng_below(prng, 1000));
     if (type == 1)
-        return json_string(texts[prng_below(prng, COUNT(texts))]);
+        return json_string(texts[prng_below(prng, ARRAY_LENGTH(texts))]);
     json_t *json = type == 2 ? json_array() : json_object();
     for (uint64_t left = prng_below(prng, 5); left > 0; left--) {
         json_t *value = draw(prng, depth + 1);
         if (type == 2)
             json_array_append_new(json, value);
         else
-            json_object_set_new(json, keys[prng_below(prng, COUNT(keys))], value);
+            json_object_set_new(json, keys[prng_below(prng, ARRAY_LENGTH(keys))], value);
     }
     return json;
 }
@@ -45,7 +45,7 @@ static void expect_same(struct bytes slice, const json_t *json)
     bool fits = json_is_string(json) && json_string_length(json) < sizeof(text);
     ck_assert_int_eq(slice_text(slice, text, sizeof(text)), fits);
     ck_assert_str_eq(text, fits ? json_string_value(json) : "");
-    for (size_t i = 0; i < COUNT(keys); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
         expect_same(slice_member(slice, keys[i]), json_object_get(json, keys[i]));
         expect_same(slice_item(slice, i), json_array_get(json, i));
         ck_assert_ptr_eq(slice_member(slice_from_member(slice, keys[i]), "a").data,
@@ -82,7 +82,7 @@ static void expect_inside(struct bytes slice, struct bytes whole)
     ck_assert(slice.data >= whole.data &&
               slice.data + slice.size_bytes <= whole.data + whole.size_bytes);
     (void)slice_text(slice, text, sizeof(text));
-    for (size_t i = 0; i < COUNT(keys); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
         expect_inside(slice_member(slice, keys[i]), slice);
         expect_inside(slice_item(slice, i), slice);
     }
@@ -138,8 +138,7 @@ int main(void)
     Suite *suite = suite_create("model/slice");
     TCase *tcase = tcase_create("slice");
     tcase_add_test(tcase, slices_match_the_parser);
-    tcase_add_loop_test(tcase, a_hollow_object_gets_its_members_back, 0,
-                        sizeof(edits) / sizeof(edits[0]));
+    tcase_add_loop_test(tcase, a_hollow_object_gets_its_members_back, 0, ARRAY_LENGTH(edits));
     tcase_add_test(tcase, slices_stay_in_bounds_on_invalid_json);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

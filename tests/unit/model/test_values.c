@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "model/decode/service_range.h"
@@ -44,7 +45,7 @@ START_TEST(kinds_are_found_by_any_alias)
         {"", -1, NULL},
         {"x", -1, NULL},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct model_kind_info *info = model_kind_find(cases[i].typed);
         ck_assert_msg((info == NULL ? -1 : (int)info->kind) == cases[i].kind, "%s", cases[i].typed);
         if (cases[i].suggestion != NULL)
@@ -74,7 +75,7 @@ START_TEST(keys_have_one_canonical_form)
         {MODEL_KIND_POD, "a/b", "x", NULL},
         {MODEL_KIND_POD, "a", "x/y", NULL},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_key key, again;
         bool set = model_key_set(&key, cases[i].kind, cases[i].namespace_name, cases[i].name);
         ck_assert_int_eq(set, cases[i].text != NULL);
@@ -88,7 +89,7 @@ START_TEST(keys_have_one_canonical_form)
     static const char *const wrong[] = {
         "",           "pods",           "pods/a",          "pods//a",       "pods/a/", "pod/a/b",
         "pods/a/b/c", "namespaces/a/b", "deployments/a/b", "pods.apps/a/b", "Pods/a/b"};
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(wrong); i++)
         ck_assert_msg(!model_key_parse(wrong[i], &(struct model_key){0}), "%s", wrong[i]);
     struct model_key key;
     char name[300];
@@ -170,7 +171,7 @@ START_TEST(quantities_are_read_exactly)
         {"11111111111111111111111111111111111111111111111111111111111111111", WRONG(SYNTAX),
          WRONG(SYNTAX)},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         uint64_t milli = 0, whole = 0;
         int milli_verdict = (int)model_quantity_parse_milli(cases[i].text, &milli);
         int whole_verdict = (int)model_quantity_parse_whole(cases[i].text, &whole);
@@ -213,7 +214,7 @@ START_TEST(quantities_have_one_canonical_form)
         {1000000000000000000, "1P", "1E"},
         {INT64_MAX, "9223372036854775807m", "9223372036854775807"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
         ck_assert_str_eq(model_quantity_format_milli(cases[i].value, text), cases[i].milli);
         ck_assert_str_eq(model_quantity_format_whole(cases[i].value, text), cases[i].whole);
@@ -271,7 +272,7 @@ START_TEST(selectors_match_as_in_kubernetes)
         {"zone", KUBE_OPERATOR_DOES_NOT_EXIST, NULL, 0, false},
         {"none", KUBE_OPERATOR_DOES_NOT_EXIST, NULL, 0, true},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct kube_label_selector_requirement requirement = {
             .key = cases[i].key,
             .operator= cases[i].operator,
@@ -312,7 +313,7 @@ START_TEST(tolerations_match_as_in_kubernetes)
           {
               {.key = "b", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, false},
          };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         ck_assert_msg(model_toleration_matches(&cases[i].toleration, "a", "b",
                                                KUBE_TAINT_EFFECT_NO_SCHEDULE) == cases[i].matches,
                       "case %zu", i);
@@ -353,7 +354,7 @@ START_TEST(variables_are_expanded_once)
         {"$", "$"},       {"$A", "$A"},           {"$(A", "$(A"},    {"$()", "$()"},
         {"a$$b", "a$b"},  {"$($(A))", "$($(A))"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf expanded = BUF_INIT;
         model_expand(cases[i].text, lookup, NULL, &expanded);
         ck_assert_str_eq(buf_text(&expanded), cases[i].expanded);
@@ -384,13 +385,13 @@ START_TEST(service_ranges_are_private_subnets)
     char text[MODEL_SERVICE_RANGE_TEXT_BYTES];
     uint8_t encoded[MODEL_SERVICE_RANGE_ENCODED_BYTES];
     struct number_range range;
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(valid); i++) {
         ck_assert_int_eq(model_service_range_parse(valid[i], &range, &ERROR_INIT), 0);
         model_service_range_encode(range, encoded);
         ck_assert_str_eq(model_service_range_format(model_service_range_decode(encoded), text),
                          valid[i]);
     }
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++)
         ck_assert_msg(model_service_range_parse(invalid[i], &range, &ERROR_INIT) < 0, "%s",
                       invalid[i]);
     range = model_service_range_decode((const uint8_t[]){10, 1, 0, 255});

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "model/object/replication.h"
 #include "model/object/volume.h"
@@ -209,10 +210,9 @@ int main(void)
     tcase_add_test(tcase, only_a_readable_volume_deletes_its_data);
     tcase_add_test(tcase, an_invalid_field_neither_ends_a_move_nor_drops_replicas);
     tcase_add_test(tcase, a_valid_annotation_overrides_the_class);
-    tcase_add_loop_test(tcase, an_invalid_setting_is_reported, 0,
-                        (int)(sizeof(invalid) / sizeof(invalid[0])));
+    tcase_add_loop_test(tcase, an_invalid_setting_is_reported, 0, (int)ARRAY_LENGTH(invalid));
     tcase_add_loop_test(tcase, a_large_protected_volume_gets_a_file_system, 0,
-                        (int)(sizeof(storages) / sizeof(storages[0])));
+                        (int)ARRAY_LENGTH(storages));
     tcase_add_test(tcase, a_valid_setting_causes_no_warning);
     tcase_add_test(tcase, a_move_after_a_failover_confirms_no_earlier_receipt);
     suite_add_tcase(suite, tcase);

@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 
@@ -39,7 +40,6 @@ static inline unsigned state_check(const struct state_row *table, size_t count, 
 
 /* Assigns `to` to the variable `state`, which is evaluated twice. `table` must be an array. */
 #define STATE_SET(table, state, to)                                                                \
-    ((state) =                                                                                     \
-         state_check(table, sizeof(table) / sizeof((table)[0]), state, to, __FILE__, __LINE__))
+    ((state) = state_check(table, ARRAY_LENGTH(table), state, to, __FILE__, __LINE__))
 
 #endif

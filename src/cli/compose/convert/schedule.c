@@ -1,4 +1,5 @@
 /* Converts a service with `x-shoal.schedule` to a CronJob (docs/adr/0230). */
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "convert/convert.h"
 #include "load/load.h"
@@ -14,7 +15,7 @@ bool schedule_is_set(const struct service *service, const struct model_path *pat
                          "requires `schedule`");
         return false;
     }
-    for (size_t i = 0; i < sizeof(conflicts) / sizeof(conflicts[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(conflicts); i++)
         if (field_at(service->model, conflicts[i]) != NULL)
             source_error(service->source, at, "a scheduled service cannot have `%s`", conflicts[i]);
     if (text_is(service->model, "deploy.mode", "global"))

@@ -2,6 +2,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -95,7 +96,7 @@ static bool may_exit(const json_t *model)
 static bool is_server(const struct service *service)
 {
     static const char *const signs[] = {"ports", "expose", "healthcheck.test", "x-shoal.ingress"};
-    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(signs); i++)
         if (field_at(service->model, signs[i]) != NULL)
             return true;
     return is_awaited(service, COMPOSE_STARTED) || is_awaited(service, COMPOSE_HEALTHY);

@@ -2,6 +2,7 @@
 
 #include "load/load.h"
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 
 /* Sorting them and deriving their NetworkPolicies take more than linear time. */
@@ -120,7 +121,7 @@ static void check_deploy(struct compose_source *source, const json_t *service,
         {"mem_reservation", "deploy.resources.reservations.memory"},
         {"pids_limit", "deploy.resources.limits.pids"},
     };
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(pairs); i++) {
         const json_t *one = field_at(service, pairs[i][0]), *other = field_at(service, pairs[i][1]);
         if (one != NULL && other != NULL &&
             (json_number_value(one) != json_number_value(other) ||
@@ -208,7 +209,7 @@ static void check_service(const struct checker *checker, const json_t *service,
     if (container[0] != '\0' && has_key(checker->container_names, container))
         source_error(source, MODEL_PATH_KEY(path, "container_name"), "another service has it too");
     put(checker->container_names, container, json_null());
-    for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sections); i++)
         check_references(checker, service, sections[i], path);
     check_dependencies(checker, json_object_get(service, "depends_on"),
                        MODEL_PATH_KEY(path, "depends_on"));

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "load/load.h"
 
@@ -49,7 +50,7 @@ static json_t *to_text(json_t *value)
 static json_t *to_boolean(json_t *value)
 {
     static const char *const words[] = {"false", "true", "n", "y", "no", "yes", "off", "on"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
         if (strcasecmp(json_text(value), words[i]) == 0)
             return json_boolean(i % 2 == 1);
     return json_is_boolean(value) ? value : NULL;

@@ -2,6 +2,7 @@
  * over nodes first, then over zones, then by load (proto/placement.md 1). */
 
 #include "candidates/candidates.h"
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -39,7 +40,7 @@ uint64_t member_load_ppm(const struct control_member *member, const struct model
         {used->pods + extra, capacity->pods},
     };
     uint64_t worst_ppm = 0;
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(pairs); i++) {
         uint64_t capacity_amount = pairs[i][1] ? pairs[i][1] : 1;
         uint64_t ppm = (uint64_t)((unsigned __int128)pairs[i][0] * 1000000 / capacity_amount);
         if (ppm > worst_ppm)

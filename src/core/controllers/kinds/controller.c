@@ -1,5 +1,6 @@
 #include "kinds/controller.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 static const struct controller *const controllers[] = {
@@ -10,7 +11,7 @@ static const struct controller *const controllers[] = {
 const struct controller *controller_of(const char *key)
 {
     const struct model_kind_info *info = model_key_kind(key);
-    for (size_t i = 0; i < sizeof(controllers) / sizeof(controllers[0]) && info != NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(controllers) && info != NULL; i++)
         if (controllers[i]->kind == info->kind)
             return controllers[i];
     return &controller_deployment;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -305,7 +306,7 @@ static void status(const struct workload_view *workload, json_t *status)
     else if (complete)
         set_end(status, progress, "Complete", "SuccessCriteriaMet", "CompletionsReached",
                 "Reached expected number of succeeded pods");
-    for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(failures); i++)
         if (strcmp(progress->result, failures[i].reason) == 0)
             set_end(status, progress, "Failed", "FailureTarget", failures[i].reason,
                     failures[i].message);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "autoscaling/autoscaler.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "claims/constraints.h"
 #include "claims/matching.h"
@@ -47,7 +48,7 @@ static const struct object_controller *const controllers[] = {&object_controller
                                                               &object_controller_attachments,
                                                               &object_controller_pinned_volumes};
 
-#define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
+#define CONTROLLERS_COUNT ARRAY_LENGTH(controllers)
 
 struct marking {
     struct control *control;

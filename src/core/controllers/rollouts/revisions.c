@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -156,7 +157,7 @@ static json_t *annotations_of(const struct subject *subject, json_t *images, jso
                                       /* These two can reach the workload through a rollback. */
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
     json_t *annotations = pairs_json(KUBE_METADATA(subject->workload)->annotations);
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
         json_object_del(annotations, own[i]);
     if (images != NULL)
         json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);

@@ -1,6 +1,7 @@
 /* Decides which template each slot runs until a rollout replaces it: its base (proto/placement.md
  * 5). The slots with one base are that template's count, like the replicas of an old ReplicaSet.
  * Every node derives the bases from the pods that it sees. */
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
@@ -108,9 +109,9 @@ static json_t *demands_of(const struct kube_pod_parts_spec *pod)
         "image",   "imagePullPolicy", "command",       "args",          "env",
         "envFrom", "startupProbe",    "livenessProbe", "readinessProbe"};
     json_t *spec = slice_parse(pod->json);
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
-            for (size_t k = 0; k < sizeof(fields) / sizeof(fields[0]); k++)
+            for (size_t k = 0; k < ARRAY_LENGTH(fields); k++)
                 json_object_del(container, fields[k]);
     }
     return spec;

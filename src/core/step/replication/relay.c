@@ -1,5 +1,6 @@
 /* Sends the records that this node writes to every member once, in batches that travel through one
  * relay for each group of members. Only the IDs of batches are gossiped (proto/gossip.md 8.5). */
+#include "base/array.h"
 #include "members/members.h"
 #include "replication/replication.h"
 
@@ -75,8 +76,8 @@ static void flush_batch_queue(struct core *core)
 static void announce(struct core *core)
 {
     uint32_t ids[ANNOUNCED_MAX * GOSSIP_PACKETS_MAX];
-    size_t count = batches_take_announcements(core->batches, core->now.boot_ms,
-                                              sizeof(ids) / sizeof(ids[0]), ids);
+    size_t count =
+        batches_take_announcements(core->batches, core->now.boot_ms, ARRAY_LENGTH(ids), ids);
     for (size_t first = 0; first < count; first += ANNOUNCED_MAX) {
         struct member_view targets[MEMBER_PICK_MAX];
         buf_auto_t packet = BUF_INIT;
@@ -95,8 +96,8 @@ static void request_missing(struct core *core)
     uint32_t ids[WIRE_BATCH_QUERY_IDS_COUNT_MAX];
     struct wire_batch_query query = {.ids = ids};
     uint64_t peer = 0;
-    while ((query.ids_count = batches_take_requests(
-                core->batches, core->now.boot_ms, sizeof(ids) / sizeof(ids[0]), ids, &peer)) > 0) {
+    while ((query.ids_count = batches_take_requests(core->batches, core->now.boot_ms,
+                                                    ARRAY_LENGTH(ids), ids, &peer)) > 0) {
         buf_auto_t packet = BUF_INIT;
         wire_put_batch_query(&packet, &query);
         send_to_node(core, peer, (struct bytes){packet.data, packet.size_bytes});

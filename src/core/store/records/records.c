@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -205,7 +206,7 @@ void records_fini(struct store *store)
                                &store->assignments_by_slot, &store->declines_by_slot,
                                &store->nodes_by_hash,       &store->workloads_by_uid,
                                &store->timers_by_due};
-    for (size_t i = 0; i < sizeof(indexes) / sizeof(indexes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(indexes); i++)
         index_fini(indexes[i]);
     blobs_fini(&store->blobs);
     slab_fini(&store->records);

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -234,7 +235,7 @@ static bool is_detail(struct bytes key)
                                           "topologySpreadConstraints",
                                           "volumeMounts",
                                           "volumes"};
-    for (size_t i = 0; i < sizeof(details) / sizeof(details[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(details); i++)
         if (bytes_equal_string(key, details[i]))
             return true;
     return false;

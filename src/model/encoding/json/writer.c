@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 
@@ -116,7 +117,7 @@ static void put_sorted_members(struct writer *writer, json_t *json)
 {
     void *few[16];
     const size_t count = json_object_size(json);
-    void **members = count <= sizeof(few) / sizeof(few[0]) ? few : MEM_NEW_ARRAY(void *, count);
+    void **members = count <= ARRAY_LENGTH(few) ? few : MEM_NEW_ARRAY(void *, count);
     members[0] = json_object_iter(json);
     for (size_t i = 1; i < count; i++)
         members[i] = json_object_iter_next(json, members[i - 1]);

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "jsonpath_internal.h"
 
@@ -172,7 +173,7 @@ static int take_filter(struct parser *parser, struct jsonpath_path *path)
         return expected(parser, "fewer nested filters");
     if (take_operand(parser, &filter->left) < 0)
         return -1;
-    for (size_t i = 0; i < sizeof(comparisons) / sizeof(comparisons[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(comparisons); i++)
         if (filter->comparison[0] == '\0' && take(parser, comparisons[i]))
             memcpy(filter->comparison, comparisons[i], strlen(comparisons[i]) + 1);
     if (filter->comparison[0] != '\0' && take_operand(parser, &filter->right) < 0)

@@ -1,6 +1,7 @@
 /* WebhookClientConfig: where a webhook is served. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "matching.h"
@@ -42,7 +43,7 @@ static void check_url(struct model_checker *checker, const char *url, const stru
             model_check_report(checker, path, MODEL_REASON_REQUIRED, "url must be a valid URL");
             return;
         }
-    for (size_t i = 0; i < MODEL_COUNT(faults); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(faults); i++)
         if (faults[i].holds)
             model_check_report(checker, path, MODEL_REASON_INVALID, "%s", faults[i].problem);
 }

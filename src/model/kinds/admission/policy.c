@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admission/policy_programs.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "matching.h"
@@ -140,7 +141,7 @@ const struct model_kind_info model_kind_validatingadmissionpolicy = {
     .allows_plain_finalizers = true,
     .schema = &model_schema_validating_admission_policy,
     .columns = policy_columns,
-    .columns_count = MODEL_COUNT(policy_columns),
+    .columns_count = ARRAY_LENGTH(policy_columns),
 };
 
 /* ---- The binding */
@@ -198,5 +199,5 @@ const struct model_kind_info model_kind_validatingadmissionpolicybinding = {
     .allows_plain_finalizers = true,
     .schema = &model_schema_validating_admission_policy_binding,
     .columns = binding_columns,
-    .columns_count = MODEL_COUNT(binding_columns),
+    .columns_count = ARRAY_LENGTH(binding_columns),
 };

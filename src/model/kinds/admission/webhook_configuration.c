@@ -2,6 +2,7 @@
  * ValidatingWebhookConfiguration. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "matching.h"
 
@@ -53,7 +54,7 @@ void model_check_mutating_webhook_configuration(struct model_checker *checker, j
         model_check_match_conditions(
             checker, json_object_get(json_array_get(webhooks, i), "matchConditions"),
             MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "matchConditions"), variables,
-            MODEL_COUNT(variables), &budget);
+            ARRAY_LENGTH(variables), &budget);
 }
 
 /* clang-format off */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -30,7 +31,7 @@ static void put_labels(const json_t *job, json_t *spec)
         return;
     json_t *metadata = model_json_ensure(template, "metadata", json_object);
     json_t *pod_labels = model_json_ensure(metadata, "labels", json_object);
-    for (size_t i = 0; i < MODEL_COUNT(labels); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(labels); i++)
         model_json_put(pod_labels, labels[i], json_string(name));
     model_json_put(spec, "selector", json_pack("{s:{s:s}}", "matchLabels", labels[0], name));
 }
@@ -213,7 +214,7 @@ static json_t *without_directives(const json_t *job)
     };
     json_t *copy = model_json_require(json_deep_copy(job));
     json_t *template = field_at(copy, "spec.template");
-    for (size_t i = 0; i < MODEL_COUNT(directives); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(directives); i++)
         json_object_del(field_at(template, directives[i].parent), directives[i].name);
     if (json_object_size(field_at(template, "spec.affinity")) == 0)
         json_object_del(json_object_get(template, "spec"), "affinity");
@@ -247,7 +248,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     const bool is_suspended = field_true(before, "spec.suspend");
     json_auto_t *was = is_suspended ? without_directives(before) : json_incref(before);
     json_auto_t *is = is_suspended ? without_directives(after) : json_incref(after);
-    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         model_check_unchanged(checker, was, is, fields[i],
                               "delete the Job first or use another name");
     const char *why = why_not_resizable(after);
@@ -291,7 +292,7 @@ static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
         {"WORLD_SIZE", size},
         {"RANK", index},
     };
-    for (size_t i = 0; i < MODEL_COUNT(variables); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(variables); i++)
         add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
 }
 

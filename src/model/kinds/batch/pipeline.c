@@ -1,4 +1,5 @@
 /* shoal.dev/v1 Pipeline: a graph of steps with parameters. A PipelineRun executes it. */
+#include "base/array.h"
 #include "steps.h"
 
 /* Length of a run's name suffix: "-x8k2p", or "-29459520" for a scheduled run. */
@@ -31,7 +32,7 @@ void model_check_pipeline_spec(struct model_checker *checker, json_t *object,
         "timeZone", "concurrencyPolicy",          "startingDeadlineSeconds",
         "suspend",  "successfulRunsHistoryLimit", "failedRunsHistoryLimit"};
     if (json_object_get(object, "schedule") == NULL) {
-        for (size_t i = 0; i < MODEL_COUNT(others); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(others); i++)
             if (json_object_get(object, others[i]) != NULL)
                 model_check_report(checker, MODEL_PATH_KEY(path, others[i]), MODEL_REASON_FORBIDDEN,
                                    "is allowed only when schedule is set");

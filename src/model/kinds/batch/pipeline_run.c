@@ -1,6 +1,7 @@
 /* shoal.dev/v1 PipelineRun: one run of a Pipeline, with a copy of its steps and parameters. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "steps.h"
 
@@ -24,7 +25,7 @@ void model_check_pipeline_run(struct model_checker *checker, json_t *object,
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"pipeline", "parameters", "steps"};
-    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         model_check_unchanged(checker, before, after, fields[i], "start a new run");
 }
 

@@ -2,6 +2,7 @@
  * relationships between steps. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/pod_rules.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
@@ -17,7 +18,7 @@ static void check_grid(struct model_checker *checker, const json_t *object,
         model_grid_size(grid) > MODEL_GRID_MAX)
         model_check_report(checker, MODEL_PATH_KEY(path, "grid"), MODEL_REASON_TOO_MANY,
                            "must have at most %d combinations", MODEL_GRID_MAX);
-    for (size_t i = 0; i < MODEL_COUNT(others) && grid == NULL; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(others) && grid == NULL; i++)
         if (json_object_get(object, others[i]) != NULL)
             model_check_report(checker, MODEL_PATH_KEY(path, others[i]), MODEL_REASON_FORBIDDEN,
                                "is allowed only when grid is set");

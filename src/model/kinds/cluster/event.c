@@ -1,6 +1,7 @@
 /* core/v1 Event: a report about an object. Its second API version is in event_v1.c. */
 #include <string.h>
 
+#include "base/array.h"
 #include "event_v1.h"
 #include "kinds/common.h"
 #include "model/units/timestamp.h"
@@ -35,7 +36,7 @@ static void check_reporter(struct model_checker *checker, const json_t *event,
     if (!model_format_fits(MODEL_FORMAT_QUALIFIED, component))
         model_check_report(checker, at, MODEL_REASON_INVALID, "must be %s",
                            model_format_expected(MODEL_FORMAT_QUALIFIED));
-    for (size_t i = 0; i < MODEL_COUNT(words); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
         size_t size_bytes = strlen(field_text(event, words[i]));
         if (size_bytes == 0)
             model_check_report(checker, MODEL_PATH_KEY(path, words[i]), MODEL_REASON_REQUIRED,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "kinds/common.h"
 #include "validation/formats.h"
 
@@ -31,7 +32,7 @@ static void rename_field(json_t *event, const char *from, const char *to)
 
 static void to_current(json_t *event)
 {
-    for (size_t i = 0; i < MODEL_COUNT(renamed); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(renamed); i++)
         rename_field(event, renamed[i].v1, renamed[i].core);
     model_json_put(event, "apiVersion", json_string("v1"));
 }
@@ -39,9 +40,9 @@ static void to_current(json_t *event)
 static void from_current(json_t *event)
 {
     static const char *const omitted_if_empty[] = {"reportingController", "reportingInstance"};
-    for (size_t i = 0; i < MODEL_COUNT(renamed); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(renamed); i++)
         rename_field(event, renamed[i].core, renamed[i].v1);
-    for (size_t i = 0; i < MODEL_COUNT(omitted_if_empty); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(omitted_if_empty); i++)
         if (field_text(event, omitted_if_empty[i])[0] == '\0')
             json_object_del(event, omitted_if_empty[i]);
     model_json_put(event, "apiVersion", json_string(API_VERSION));
@@ -74,7 +75,7 @@ static const char *check_create(const json_t *event, const char **ret_field)
     *ret_field = "type";
     if (strcmp(type, "Normal") != 0 && strcmp(type, "Warning") != 0)
         return "must be Normal or Warning";
-    for (size_t i = 0; i < MODEL_COUNT(renamed); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(renamed); i++) {
         *ret_field = renamed[i].core;
         if (renamed[i].deprecated && value_of(event, renamed[i].core) != NULL)
             return "must not be set";

@@ -2,6 +2,7 @@
  * annotations and taints. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -103,7 +104,7 @@ static int check_taint(const json_t *taint, struct error *error)
         check_text("spec.taints[].value", MODEL_FORMAT_LABEL_VALUE, field_text(taint, "value"),
                    error) < 0)
         return -1;
-    for (size_t i = 0; i < MODEL_COUNT(effects); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(effects); i++)
         if (strcmp(effects[i], effect) == 0)
             return 0;
     return error_set(error, ERROR_INVALID,

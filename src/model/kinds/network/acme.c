@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_text.h"
@@ -113,7 +114,7 @@ const struct model_kind_info model_kind_acmeissuer = {
     .apply_priority = 1, /* Apply an issuer before the Ingresses that use it. */
     .schema = &model_schema_acme_issuer,
     .columns = issuer_columns,
-    .columns_count = MODEL_COUNT(issuer_columns),
+    .columns_count = ARRAY_LENGTH(issuer_columns),
 };
 
 /* ---- ACMEAccount: the account key, and what each namespace has used of its budgets */
@@ -131,7 +132,7 @@ const struct model_kind_info model_kind_acmeaccount = {
     .singular = "acmeaccount",
     .sealed = true,
     .columns = account_columns,
-    .columns_count = MODEL_COUNT(account_columns),
+    .columns_count = ARRAY_LENGTH(account_columns),
 };
 
 /* ---- ACMEOrder: the progress and the backoff of one TLS Secret */
@@ -152,5 +153,5 @@ const struct model_kind_info model_kind_acmeorder = {
     .singular = "acmeorder",
     .sealed = true,
     .columns = order_columns,
-    .columns_count = MODEL_COUNT(order_columns),
+    .columns_count = ARRAY_LENGTH(order_columns),
 };

@@ -1,6 +1,7 @@
 /* shoal.dev/v1 AddressPool: floating addresses for Ingresses, the API and LoadBalancer Services. */
 #include "model/decode/address_pool.h"
 
+#include "base/array.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "kinds/common.h"
@@ -14,7 +15,7 @@ static bool is_usable(struct number_range range)
         ranges_of_subnet(0xa9fe0000, 16), /* Link-local, with the metadata services of clouds */
         ranges_of_subnet(0xe0000000, 3),  /* Multicast and reserved */
     };
-    for (size_t i = 0; i < MODEL_COUNT(excluded); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(excluded); i++)
         if (range.first <= excluded[i].last && excluded[i].first <= range.last)
             return false;
     return true;

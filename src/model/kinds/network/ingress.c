@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -105,9 +106,9 @@ static void check_annotation(struct model_checker *checker, const char *name, co
                              const struct model_path *path)
 {
     size_t i = 0;
-    while (i < MODEL_COUNT(annotations) && strcmp(name, annotations[i].name) != 0)
+    while (i < ARRAY_LENGTH(annotations) && strcmp(name, annotations[i].name) != 0)
         i++;
-    if (i == MODEL_COUNT(annotations)) {
+    if (i == ARRAY_LENGTH(annotations)) {
         bool known = strcmp(value, "HTTP") == 0 || strcmp(value, "GRPC") == 0;
         if (strcmp(name, "backend-protocol") != 0 || !known)
             model_check_warn(checker, path, "is ignored");

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/integer.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -39,7 +40,7 @@ static void check_unique(struct model_checker *checker, const json_t *ports, siz
 {
     static const char *const fields[] = {"name", "port", "nodePort"};
     const json_t *port = json_array_get(ports, index);
-    for (size_t field = 0; field < MODEL_COUNT(fields); field++) {
+    for (size_t field = 0; field < ARRAY_LENGTH(fields); field++) {
         const json_t *value = json_object_get(port, fields[field]);
         for (size_t i = 0; value != NULL && i < index; i++) {
             const json_t *other = json_array_get(ports, i);

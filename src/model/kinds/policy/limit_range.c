@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admission/resource_amounts.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "kinds/common.h"
@@ -13,7 +14,7 @@ static void apply_defaults(json_t *item)
 {
     static const char *const steps[][2] = {
         {"max", "default"}, {"default", "defaultRequest"}, {"min", "defaultRequest"}};
-    for (size_t i = 0; i < MODEL_COUNT(steps); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         json_t *to = json_object_get(item, steps[i][1]);
         JSON_OBJECT_FOREACH (name, amount, json_object_get(item, steps[i][0])) {
             if (to == NULL) {
@@ -52,7 +53,7 @@ void model_check_limit_range_item(struct model_checker *checker, json_t *object,
                                             {"default", "max"}};
     static const char *const defaults[] = {"default", "defaultRequest"};
     bool container = strcmp(field_text(object, "type"), "Container") == 0;
-    for (size_t i = 0; i < MODEL_COUNT(defaults) && !container; i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(defaults) && !container; i++)
         if (json_object_get(object, defaults[i]) != NULL)
             model_check_report(checker, MODEL_PATH_KEY(path, defaults[i]), MODEL_REASON_FORBIDDEN,
                                "is allowed only when type is Container");
@@ -61,7 +62,7 @@ void model_check_limit_range_item(struct model_checker *checker, json_t *object,
     if (!container || (model_check_is_manifest(checker) && !model_check_has_no_errors(checker)))
         return;
     apply_defaults(object);
-    for (size_t i = 0; i < MODEL_COUNT(bounds); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(bounds); i++)
         check_bound(checker, object, path, bounds[i][0], bounds[i][1]);
 }
 

@@ -2,6 +2,7 @@
  * (model/decode/disruption_budget.h). */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "kinds/common.h"
 
@@ -10,7 +11,7 @@ void model_check_pod_disruption_budget_spec(struct model_checker *checker, json_
 {
     static const char *const names[] = {"minAvailable", "maxUnavailable"};
     size_t given_count = 0;
-    for (size_t i = 0; i < MODEL_COUNT(names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const json_t *share = json_object_get(object, names[i]);
         given_count += share != NULL;
         if (json_is_string(share) && strtol(json_text(share), NULL, 10) > 100)

@@ -1,4 +1,5 @@
 /* core/v1 ConfigMap: strings and binary data that pods use as environment variables and files. */
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -26,7 +27,7 @@ void model_check_config_map(struct model_checker *checker, json_t *object,
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"data", "binaryData", "immutable"};
-    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "ConfigMap");
+    model_check_immutable(checker, before, after, fixed, ARRAY_LENGTH(fixed), "ConfigMap");
 }
 
 static void fill_data(const json_t *object, struct model_cell *cell)

@@ -3,6 +3,7 @@
  * volumes. */
 #include <string.h>
 
+#include "base/array.h"
 #include "kinds/common.h"
 #include "model/object/volume.h"
 #include "volumes/source.h"
@@ -24,7 +25,7 @@ void model_check_persistent_volume_spec(struct model_checker *checker, json_t *o
     const struct model_volume_type *remote = model_volume_remote_type_of(object);
     const json_t *options = json_object_get(object, "mountOptions");
     size_t sources_count = 0;
-    for (size_t i = 0; i < MODEL_COUNT(sources); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sources); i++)
         sources_count += json_object_get(object, sources[i]) != NULL;
     model_check_volume_modes(checker, object, path);
     model_check_storage(
@@ -57,7 +58,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 {
     const json_t *old = json_object_get(before, "spec"), *new = json_object_get(after, "spec");
     bool is_same = true;
-    for (size_t i = 0; i < MODEL_COUNT(sources); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(sources); i++) {
         const json_t *was = json_object_get(old, sources[i]),
                      *is = json_object_get(new, sources[i]);
         is_same = is_same && (was == is || json_equal(was, is));

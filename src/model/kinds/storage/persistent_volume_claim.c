@@ -1,4 +1,5 @@
 /* core/v1 PersistentVolumeClaim: storage that outlives the pods which use it. */
+#include "base/array.h"
 #include "kinds/common.h"
 #include "model/object/volume.h"
 #include "model/units/quantity.h"
@@ -18,7 +19,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                                         "volumeMode",   "volumeName", "dataSource",
                                         "dataSourceRef"};
     const struct model_path *path = MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec");
-    for (size_t i = 0; i < MODEL_COUNT(fixed); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(fixed); i++) {
         const json_t *was = json_object_get(json_object_get(before, "spec"), fixed[i]);
         const json_t *is = json_object_get(json_object_get(after, "spec"), fixed[i]);
         if (was != is && !json_equal(was, is))

@@ -2,6 +2,7 @@
  * written to disk in plaintext. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -49,7 +50,7 @@ static void check_type(struct model_checker *checker, const json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
                            MODEL_REASON_REQUIRED,
                            "must name the token's service account in " ACCOUNT_ANNOTATION);
-    for (size_t i = 0; i < MODEL_COUNT(types) && type != NULL; i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(types) && type != NULL; i++) {
         if (strcmp(types[i].type, type) != 0)
             continue;
         bool has_enough = false;
@@ -110,7 +111,7 @@ void model_check_secret(struct model_checker *checker, json_t *object,
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"data", "immutable"};
-    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "Secret");
+    model_check_immutable(checker, before, after, fixed, ARRAY_LENGTH(fixed), "Secret");
     const char *was = model_json_text(before, "type"), *is = model_json_text(after, "type");
     if (was != NULL && is != NULL && strcmp(was, is) != 0)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "type"), MODEL_REASON_INVALID,

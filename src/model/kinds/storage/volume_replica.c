@@ -1,5 +1,6 @@
 /* shoal.dev/v1 VolumeReplication and VolumeReplica: where a volume's replicas belong, and how old
  * each one is (model/object/replication.h). Agents write them. */
+#include "base/array.h"
 #include "kinds/common.h"
 
 static const struct model_column replication_columns[] = {
@@ -16,7 +17,7 @@ const struct model_kind_info model_kind_volumereplication = {
     .singular = "volumereplication",
     .namespaced = true,
     .columns = replication_columns,
-    .columns_count = MODEL_COUNT(replication_columns),
+    .columns_count = ARRAY_LENGTH(replication_columns),
 };
 
 static const struct model_column replica_columns[] = {
@@ -33,5 +34,5 @@ const struct model_kind_info model_kind_volumereplica = {
     .singular = "volumereplica",
     .namespaced = true,
     .columns = replica_columns,
-    .columns_count = MODEL_COUNT(replica_columns),
+    .columns_count = ARRAY_LENGTH(replica_columns),
 };

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "decode/template.h"
 #include "kinds/common.h"
@@ -99,12 +100,12 @@ static void add_tolerations(struct derivation *decoder, struct model_workload *w
     size_t count = 0;
     const struct kube_toleration **all =
         MODEL_ARENA_ARRAY(&decoder->arena, const struct kube_toleration *,
-                          workload->tolerations.count + MODEL_COUNT(automatic));
+                          workload->tolerations.count + ARRAY_LENGTH(automatic));
     struct kube_toleration *added =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct kube_toleration, MODEL_COUNT(automatic));
+        MODEL_ARENA_ARRAY(&decoder->arena, struct kube_toleration, ARRAY_LENGTH(automatic));
     KUBE_FOREACH (toleration, workload->tolerations)
         all[count++] = toleration;
-    for (size_t i = 0; i < MODEL_COUNT(automatic); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(automatic); i++) {
         added[i] = (struct kube_toleration){.key = automatic[i].key,
                                             .value = "",
                                             .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
@@ -137,7 +138,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
 {
     bool host_network = field_true(pod_spec, "hostNetwork");
     json_t *tolerations = model_json_ensure(pod_spec, "tolerations", json_array);
-    for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(automatic); i++)
         if (host_network || !automatic[i].host_network)
             json_array_append_new(
                 tolerations, model_json_require(json_pack(

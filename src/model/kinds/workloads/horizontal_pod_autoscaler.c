@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "kinds/common.h"
@@ -79,7 +80,7 @@ void model_check_metric_spec(struct model_checker *checker, json_t *object,
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
         return;
-    for (size_t i = 0; i < MODEL_COUNT(metric_sources); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(metric_sources); i++) {
         const bool is_wanted = strcmp(type, metric_types[i]) == 0;
         if (is_wanted != (json_object_get(object, metric_sources[i]) != NULL))
             model_check_report(checker, MODEL_PATH_KEY(path, metric_sources[i]),
@@ -174,7 +175,7 @@ static void to_current(json_t *object)
     json_t *annotations = field_at(object, "metadata.annotations");
     json_t *percent = json_object_get(spec, "targetCPUUtilizationPercentage");
     json_object_set_new(object, "apiVersion", json_string("autoscaling/v2"));
-    for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kept); i++) {
         char key[64];
         TEXT_FORMAT(key, "%s%s", KEPT_PREFIX, kept[i]);
         const char *text = json_string_value(json_object_get(annotations, key));
@@ -226,7 +227,7 @@ static void from_current(json_t *object)
         json_array_remove(metrics, i);
         break;
     }
-    for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kept); i++) {
         keep(object, kept[i], json_object_get(spec, kept[i]));
         json_object_del(spec, kept[i]);
     }

@@ -1,6 +1,7 @@
 /* core/v1 Pod: containers that run together on one node. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "kinds/common.h"
@@ -68,7 +69,7 @@ static bool keeps_tolerations(const json_t *before, const json_t *after)
 {
     json_t *lists[] = {json_deep_copy(json_object_get(before, "tolerations")),
                        json_deep_copy(json_object_get(after, "tolerations"))};
-    for (size_t l = 0; l < MODEL_COUNT(lists); l++)
+    for (size_t l = 0; l < ARRAY_LENGTH(lists); l++)
         JSON_ARRAY_FOREACH (item, lists[l])
             json_object_del(item, "tolerationSeconds");
     bool keeps = contains_all(lists[1], lists[0]);
@@ -100,7 +101,7 @@ static void undo_narrowing(json_t *before, json_t *after)
 static void undo_allowed(json_t *before, json_t *after)
 {
     static const char *const lists[] = {"containers", "initContainers"};
-    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+    for (size_t l = 0; l < ARRAY_LENGTH(lists); l++) {
         const json_t *was = json_object_get(before, lists[l]);
         const json_t *is = json_object_get(after, lists[l]);
         for (size_t i = 0; i < json_array_size(is) && i < json_array_size(was); i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "decode/template.h"
 #include "kinds/common.h"
@@ -114,7 +115,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 {
     static const char *const fields[] = {"selector", "serviceName", "podManagementPolicy",
                                          "volumeClaimTemplates"};
-    for (size_t i = 0; i < MODEL_COUNT(fields); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(fields); i++) {
         const json_t *was = json_object_get(json_object_get(before, "spec"), fields[i]);
         const json_t *is = json_object_get(json_object_get(after, "spec"), fields[i]);
         if (was != is && !json_equal(was, is))

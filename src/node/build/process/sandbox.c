@@ -16,6 +16,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -208,7 +209,7 @@ static int mount_kernel(const json_t *setup, struct error *error)
         mount("sysfs", "sys", "sysfs", MS_RDONLY | KERNEL_FS_FLAGS, NULL) < 0 ||
         mount("tmpfs", "sys/fs/cgroup", "tmpfs", KERNEL_FS_FLAGS, "mode=755") < 0)
         return error_set_errno(error, errno, "cannot mount /proc and /sys for the build");
-    for (size_t i = 0; i < sizeof(devices) / sizeof(devices[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(devices); i++)
         if (mknod(devices[i].path, S_IFCHR, makedev(devices[i].major, devices[i].minor)) < 0 ||
             chmod(devices[i].path, 0666) < 0)
             return error_set_errno(error, errno, "cannot create /%s for the build",
@@ -225,7 +226,7 @@ static int bind_host_directories(struct error *error)
                                         "/var/lib/ca-certificates",
                                         "/lib",
                                         "/lib64"};
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         if (access(paths[i], F_OK) == 0 &&
             bind_directory(paths[i], paths[i] + 1, MS_RDONLY | MS_NOSUID | MS_NODEV, error) < 0)
             return -1;

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "build/builder.h"
 #include "model/pod/build_pod.h"
@@ -19,7 +20,7 @@ static json_t *proxies_for(bool is_tenant)
 {
     static const char *const names[] = {MODEL_BUILD_PROXY_VARIABLES};
     json_t *proxies = json_object();
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         const char *value = getenv(names[i]);
         if (value != NULL && (!is_tenant || strchr(value, '@') == NULL))
             json_object_set_new(proxies, names[i], json_string(value));

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "image/reference.h"
@@ -212,7 +213,7 @@ int image_stop_signal(const char *text)
         {"RTMAX", REALTIME_LAST},
     };
     const char *name = strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text;
-    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(signals); i++)
         if (strcasecmp(name, signals[i].name) == 0)
             return signals[i].number;
     bool counts_up = strncasecmp(name, "RTMIN+", 6) == 0;

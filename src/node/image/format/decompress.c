@@ -8,6 +8,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "os/file.h"
@@ -102,7 +103,7 @@ static int sniff(struct stream *stream, bool is_layer)
     stream->input_end = (size_t)size;
     stream->input_bytes = (uint64_t)size;
     stream->input_ended = size < MAGIC_BYTES;
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(formats); i++) {
         if ((size_t)size < formats[i].size_bytes ||
             memcmp(stream->input, formats[i].magic, formats[i].size_bytes) != 0)
             continue;

@@ -1,6 +1,7 @@
 /* Resolves a user and group like Docker and runc (libcontainer/user GetExecUser). */
 #include <string.h>
 
+#include "base/array.h"
 #include "image/image.h"
 #include "rootfs.h"
 #include "string_list.h"
@@ -27,7 +28,7 @@ static bool next_line(char **rest, struct fields *fields)
         *end++ = '\0';
     *rest = end;
     fields->count = 0;
-    while (line != NULL && fields->count < sizeof(fields->items) / sizeof(fields->items[0])) {
+    while (line != NULL && fields->count < ARRAY_LENGTH(fields->items)) {
         fields->items[fields->count++] = line;
         line = strchr(line, ':');
         if (line != NULL)

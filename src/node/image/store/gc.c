@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/compare.h"
 #include "dirtree/dirtree.h"
@@ -273,7 +274,7 @@ int image_store_remove_prefetched(struct image_store *store, const char *manifes
 static bool is_wanted(const struct image_strings *wanted, const struct index_image *image)
 {
     const char *const digests[] = {image->id, image->manifest_digest, image->index_digest};
-    for (size_t i = 0; i < sizeof(digests) / sizeof(digests[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(digests); i++)
         if (is_marked(wanted, digests[i]))
             return true;
     for (size_t i = 0; i < image->references.count; i++)

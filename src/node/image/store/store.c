@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
@@ -102,7 +103,7 @@ static int open_dirs(struct image_store *store, struct error *error)
         {&store->files_fd, store->root_fd, "files"},
         {&store->partial_fd, store->root_fd, "partial"},
     };
-    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(dirs); i++) {
         *dirs[i].fd = files_open_dir(dirs[i].parent_fd, dirs[i].name, 0700);
         if (*dirs[i].fd < 0)
             return error_set_errno(error, errno, "cannot open %s/%s", store->root_path,

@@ -21,6 +21,7 @@
 #include <netlink/route/link.h>
 #include <netlink/route/link/veth.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "nft.h"
@@ -52,7 +53,7 @@ static int write_local_rules(struct podnet *podnet, struct error *error)
     nft_init(&nft, podnet->name);
     nft_table_delete(&nft);
     nft_table(&nft);
-    for (size_t i = 0; i < sizeof(hooks) / sizeof(hooks[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(hooks); i++)
         nft_chain(&nft, &hooks[i]);
     put_local_guard(&nft, NFT_SOURCE, podnet->network);
     put_local_guard(&nft, NFT_DESTINATION, podnet->network);

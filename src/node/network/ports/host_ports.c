@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "network/dns_port.h"
@@ -236,7 +237,7 @@ bool podnet_update_ports(struct podnet *podnet)
         {.kind = PORT_SHOAL, .protocol = IPPROTO_UDP, .port = PODNET_WIREGUARD_PORT}};
     bool has_lost = false;
     port_table_idle(&podnet->ports);
-    for (size_t i = 0; i < sizeof(tunnels) / sizeof(tunnels[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(tunnels); i++)
         (void)port_table_take(&podnet->ports, &tunnels[i], monotonic_ms());
     note_listeners(podnet);
     /* Pods that have their ports come before those that wait. */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -25,7 +26,7 @@ static const struct file_type {
     {"\"fifo\"", S_IFIFO, 1U << 25},
     {"\"socket\"", S_IFSOCK, 1U << 24},
 };
-#define FILE_TYPES_COUNT (sizeof(file_types) / sizeof(file_types[0]))
+#define FILE_TYPES_COUNT ARRAY_LENGTH(file_types)
 #define GO_SETUID        (1U << 23)
 #define GO_SETGID        (1U << 22)
 #define GO_STICKY        (1U << 20)

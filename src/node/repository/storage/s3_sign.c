@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
@@ -72,7 +73,7 @@ static void authorize(const struct s3_credentials *credentials, const char *time
     buf_printf(&text, ALGORITHM "\n%s\n%s\n%s", time, buf_text(&scope), request_hash);
     buf_printf(&key, "AWS4%s", credentials->secret_access_key);
     const char *const steps[] = {date, credentials->region, "s3", "aws4_request", buf_text(&text)};
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++)
         apply_hmac(&key, steps[i]);
     hex_encode(key.data, key.size_bytes, signature);
     buf_printf(headers->lines,

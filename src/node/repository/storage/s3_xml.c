@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/percent.h"
@@ -53,7 +54,7 @@ static size_t decode_reference(struct bytes text, uint8_t *ret_byte)
 {
     static const char *const entities[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&apos;"};
     char number[8] = "", *end = NULL;
-    for (size_t i = 0; i < sizeof(entities) / sizeof(entities[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(entities); i++)
         if (bytes_have_prefix(text, entities[i])) {
             *ret_byte = (uint8_t)"&<>\"'"[i];
             return strlen(entities[i]);

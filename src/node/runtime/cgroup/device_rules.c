@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 
 #define ALL (BPF_DEVCG_ACC_MKNOD | BPF_DEVCG_ACC_READ | BPF_DEVCG_ACC_WRITE)
@@ -20,7 +21,7 @@ static const struct device_rule common[] = {
     {false, 5, 2, ALL},            /* ptmx */
     {false, 136, DEVICE_ANY, ALL}, /* pts */
 };
-#define COMMON_COUNT (sizeof(common) / sizeof(common[0]))
+#define COMMON_COUNT ARRAY_LENGTH(common)
 _Static_assert(COMMON_COUNT + RUNTIME_DEVICES_MAX <= DEVICE_RULES_MAX, "rules of a container");
 
 size_t device_rules_of(const struct runtime_container *container, struct device_rule *ret_rules)

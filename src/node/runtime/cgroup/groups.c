@@ -10,6 +10,7 @@
 #include <libcgroup.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -406,7 +407,7 @@ static const char *exec_hierarchy(const struct groups *groups)
     static const char *const names[] = {"freezer", "pids", "devices"};
     if (groups->unified[0] != 0)
         return groups->unified;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         for (unsigned j = 0; j < groups->hierarchies_count; j++)
             if (strcmp(groups->hierarchies[j].controller, names[i]) == 0)
                 return groups->hierarchies[j].mount;

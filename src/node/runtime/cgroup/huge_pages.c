@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "common/fs.h"
 #include "groups_internal.h"
@@ -48,7 +49,7 @@ static int write_huge_limit(const char *directory, bool v2, uint64_t page_bytes,
     const int shift = page_bytes >= 1 << 30 ? 30 : page_bytes >= 1 << 20 ? 20 : 10;
     char path[FS_PATH_BYTES_MAX], text[32];
     TEXT_FORMAT(text, "%" PRIu64, limit_bytes);
-    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(counters); i++) {
         TEXT_FORMAT(path, "%s/hugetlb.%" PRIu64 "%cB.%s%s", directory, page_bytes >> shift,
                     "KMG"[shift / 10 - 1], counters[i], v2 ? "max" : "limit_in_bytes");
         /* EBUSY: the pod started without a limit, and already uses more. */

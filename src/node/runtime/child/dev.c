@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "mount_tree.h"
 #include "os/file.h"
@@ -33,7 +34,7 @@ static const struct runtime_device common[] = {
     {.path = "/dev/urandom", .major = 1, .minor = 9, .mode = 0666},
     {.path = "/dev/tty", .major = 5, .minor = 0, .mode = 0666},
 };
-#define COMMON_COUNT (sizeof(common) / sizeof(common[0]))
+#define COMMON_COUNT ARRAY_LENGTH(common)
 #define NODES_MAX    (COMMON_COUNT + RUNTIME_DEVICES_MAX)
 
 struct nodes {
@@ -255,7 +256,7 @@ int setup_dev(const struct launch_container *launch, int root_fd, struct step_fa
     umask(mask);
     if (result < 0)
         return -1;
-    for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(links); i++)
         if (symlinkat(links[i].to, dev_fd, links[i].name) < 0 && errno != EEXIST)
             return step_fail(failure, STEP_DEV, errno, "/dev/%s", links[i].name);
     TEXT_FORMAT(options, "newinstance,ptmxmode=0666,mode=0620,gid=%u",

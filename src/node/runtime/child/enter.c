@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "setup.h"
@@ -42,7 +43,7 @@ void setup_close_others(const struct child_fds *fds)
     for (;;) {
         /* Find the lowest descriptor to keep that is at least `next`. */
         int lowest = INT_MAX;
-        for (size_t i = 0; i < sizeof(keep) / sizeof(keep[0]); i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(keep); i++)
             if (keep[i] >= (int)next && keep[i] < lowest)
                 lowest = keep[i];
         if (lowest == INT_MAX)

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/array.h"
 #include "mount_tree.h"
 #include "runtime/root.h"
 #include "setup.h"
@@ -90,14 +91,14 @@ int setup_masks(struct step_failure *failure)
     int null_fd = open_null(root_fd, failure);
     int found = null_fd < 0 ? -1 : 0;
     int fd = -1;
-    for (size_t i = 0; found >= 0 && i < sizeof(masked) / sizeof(masked[0]); i++) {
+    for (size_t i = 0; found >= 0 && i < ARRAY_LENGTH(masked); i++) {
         found = open_kernel_path(root_fd, masked[i], &fd, failure);
         if (found > 0) {
             found = mask_path(fd, masked[i], null_fd, failure);
             close(fd);
         }
     }
-    for (size_t i = 0; found >= 0 && i < sizeof(read_only) / sizeof(read_only[0]); i++) {
+    for (size_t i = 0; found >= 0 && i < ARRAY_LENGTH(read_only); i++) {
         found = open_kernel_path(root_fd, read_only[i], &fd, failure);
         if (found > 0) {
             found = remount_read_only(fd, read_only[i], failure);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "common/ip.h"
 #include "policy/requests.h"
@@ -201,7 +202,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
         {"etc/hosts", "/etc/hosts", true},
         {"etc/resolv.conf", "/etc/resolv.conf", false},
     };
-    const size_t files_count = sizeof(files) / sizeof(files[0]);
+    const size_t files_count = ARRAY_LENGTH(files);
     struct launch_bind *binds =
         ARENA_NEW_ARRAY(arena, struct launch_bind,
                         container->mounts_count + container->files_count + files_count + 2);

@@ -6,6 +6,7 @@
 
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "codecs.h"
@@ -50,7 +51,7 @@ static int create_directories(const struct managed_pod *pod, struct error *error
         const char *name;
         mode_t mode;
     } places[] = {{"etc", 0755}, {"volumes", 0755}, {"shm", 0755}, {"empty", 0555}, {"c", 0700}};
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++)
         if (create_directory(pod, places[i].name, places[i].mode, error) < 0)
             return -1;
     return 0;
@@ -223,7 +224,7 @@ static int create_layer(const struct managed_pod *pod, const struct runtime_cont
     if (stat(container->layers[0], &status) < 0)
         return error_set_errno(error, errno, "layer %s", container->layers[0]);
     static const char *const places[] = {"", "/upper", "/work", "/root"};
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         TEXT_FORMAT(text, "c/%s%s", container->name, places[i]);
         if (create_directory(pod, text, 0700, error) < 0)
             return -1;

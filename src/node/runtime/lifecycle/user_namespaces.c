@@ -6,6 +6,7 @@
 
 #include <sys/utsname.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "child/mount_tree.h"
@@ -29,7 +30,7 @@ static int try_files(const char *data_dir, int users_fd, struct error *error)
         error_set_errno(error, errno, "the file system of %s does not support ID-mapped mounts",
                         data_dir);
     const int fds[] = {dir_fd, tree_fd, users_fd};
-    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fds); i++)
         fd_close(fds[i]);
     return result;
 }
@@ -60,7 +61,7 @@ static void take_accounts(struct id_ranges *ranges)
         {"/etc/passwd", id_ranges_take_named},
         {"/etc/group", id_ranges_take_named},
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(files); i++) {
         buf_auto_t text = BUF_INIT;
         struct error missing;
         if (file_read(AT_FDCWD, files[i].path, O_NONBLOCK, ACCOUNTS_BYTES_MAX, &text, &missing) ==

@@ -11,6 +11,7 @@
 
 #include <jansson.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -66,7 +67,7 @@ static struct log_archive *archive_new(const struct log_source *source, const ch
                               &head.source.origin,
                               &head.source.containers,
                               &head.source.other_containers};
-    const size_t count = sizeof(strings) / sizeof(strings[0]);
+    const size_t count = ARRAY_LENGTH(strings);
     size_t size_bytes = sizeof(head);
     for (size_t i = 0; i < count; i++)
         size_bytes += strlen(*strings[i]) + 1;

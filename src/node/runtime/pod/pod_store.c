@@ -13,6 +13,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -270,7 +271,7 @@ int pod_store_open(const char *data_dir, struct error *error)
 {
     static const char *const places[] = {"pods", "trash", "corrupt", "ended", "retired"};
     char path[FS_PATH_BYTES_MAX];
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {
         TEXT_FORMAT(path, "%s/%s", data_dir, places[i]);
         if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0711) < 0)
             return error_set_errno(error, errno, "%s", path);

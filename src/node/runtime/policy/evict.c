@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "os/space.h"
 
 /* A pod that uses less than 1/100 of the threshold is not evicted, because that would not help. */
@@ -18,7 +19,7 @@ static const char *format(uint64_t bytes, char text[static QUANTITY_BYTES])
     static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
     size_t unit = 0;
     uint64_t rest = 0;
-    while (bytes >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0])) {
+    while (bytes >= 1024 && unit + 1 < ARRAY_LENGTH(units)) {
         rest = bytes % 1024;
         bytes /= 1024;
         unit++;

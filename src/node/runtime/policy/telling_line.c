@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
+
 static bool is_blank_byte(uint8_t byte)
 {
     return byte == ' ' || byte == '\t' || byte == '\0';
@@ -12,7 +14,7 @@ static bool mentions_error(struct bytes line)
 {
     static const char *const words[] = {"error",   "exception", "fatal",  "panic", "fail",
                                         "refused", "denied",    "cannot", "can't", "not found"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
         for (size_t at = 0; at + strlen(words[i]) <= line.size_bytes; at++)
             if (strncasecmp((const char *)line.data + at, words[i], strlen(words[i])) == 0)
                 return true;

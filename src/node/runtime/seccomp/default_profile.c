@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "bpf_export.h"
 #include "syscalls.h"
@@ -73,7 +74,7 @@ static int allow_if(scmp_filter_ctx context, int call, enum scmp_compare compare
 static int allow_conditional(scmp_filter_ctx context, uint64_t caps_mask)
 {
     int result = 0;
-    for (size_t i = 0; result == 0 && i < sizeof(personalities) / sizeof(personalities[0]); i++)
+    for (size_t i = 0; result == 0 && i < ARRAY_LENGTH(personalities); i++)
         result = allow_if(context, SCMP_SYS(personality), SCMP_CMP_EQ, personalities[i], 0);
     if (result == 0 && (caps_mask & BIT(CAP_SYS_ADMIN)) == 0) {
         result = allow_if(context, SCMP_SYS(clone), SCMP_CMP_MASKED_EQ, NAMESPACE_FLAGS, 0);
@@ -131,7 +132,7 @@ static uint32_t newest_known_call(void)
 
 static const uint32_t families_rejected[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF_IRDA, AF_WANPIPE,
                                              AF_ISDN,   AF_CAIF,   AF_ALG,    AF_VSOCK};
-#define FAMILIES_REJECTED_COUNT (sizeof(families_rejected) / sizeof(families_rejected[0]))
+#define FAMILIES_REJECTED_COUNT ARRAY_LENGTH(families_rejected)
 #define FAMILIES_COUNT          46 /* Families after AF_MCTP are rejected. */
 #define FAMILY_STEPS_COUNT      (FAMILIES_REJECTED_COUNT + 3)
 

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -17,7 +18,6 @@
 #include "bpf_export.h"
 
 #define ARGUMENTS_COUNT 6 /* Arguments per system call. */
-#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
 
 /* State for compiling one profile. */
 struct compiler {
@@ -98,7 +98,7 @@ static int read_action(const struct compiler *compiler, const json_t *object, co
     *ret_action = strcmp(name, "SCMP_ACT_ERRNO") == 0   ? SCMP_ACT_ERRNO((uint32_t)errnum)
                   : strcmp(name, "SCMP_ACT_TRACE") == 0 ? SCMP_ACT_TRACE((uint32_t)errnum)
                                                         : UINT32_MAX;
-    for (size_t i = 0; i < COUNT(actions); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(actions); i++)
         if (strcmp(actions[i].name, name) == 0)
             *ret_action = actions[i].action;
     if (*ret_action == UINT32_MAX)
@@ -128,7 +128,7 @@ static int add_architectures(const struct compiler *compiler, const json_t *name
         {"SCMP_ARCH_ARM", SCMP_ARCH_ARM},
 #endif
     };
-    for (size_t i = 0; i < COUNT(others); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(others); i++) {
         int result = json_list_has(names, others[i].name)
                          ? seccomp_arch_add(compiler->context, others[i].arch)
                          : 0;
@@ -240,7 +240,7 @@ static int read_condition(const struct compiler *compiler, json_t *argument, con
         json_integer_value(index) >= ARGUMENTS_COUNT ||
         (value != NULL && !json_is_integer(value)) || (second != NULL && !json_is_integer(second)))
         return profile_error(compiler, where, "args need an index from 0 to 5 and integer values");
-    for (size_t i = 0; op != NULL && i < COUNT(ops); i++)
+    for (size_t i = 0; op != NULL && i < ARRAY_LENGTH(ops); i++)
         if (strcmp(ops[i].name, op) == 0) {
             *ret_condition = (struct scmp_arg_cmp){.arg = (unsigned)json_integer_value(index),
                                                    .op = ops[i].op,
@@ -265,7 +265,7 @@ static int read_conditions(const struct compiler *compiler, const json_t *object
     unsigned seen = 0;
     if (list != NULL && !json_is_array(list))
         return profile_error(compiler, where, "args is not a list");
-    if (json_array_size(list) > COUNT(rule->conditions))
+    if (json_array_size(list) > ARRAY_LENGTH(rule->conditions))
         return profile_error(compiler, where, "has too many args");
     JSON_ARRAY_FOREACH (item, list) {
         struct scmp_arg_cmp *condition = &rule->conditions[rule->conditions_count++];

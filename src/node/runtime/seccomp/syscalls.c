@@ -2,6 +2,8 @@
 
 #include <sys/capability.h>
 
+#include "base/array.h"
+
 const char *const seccomp_calls_allowed[] = {
     /* Files and directories */
     "access chdir chmod chown chown32 close close_range copy_file_range creat dup dup2 dup3 "
@@ -89,8 +91,7 @@ const char *const seccomp_calls_allowed[] = {
     "arm_fadvise64_64 arm_sync_file_range sync_file_range2 breakpoint cacheflush set_tls",
 #endif
 };
-const unsigned seccomp_calls_allowed_count =
-    sizeof(seccomp_calls_allowed) / sizeof(seccomp_calls_allowed[0]);
+const unsigned seccomp_calls_allowed_count = ARRAY_LENGTH(seccomp_calls_allowed);
 
 const struct seccomp_calls_of_cap seccomp_calls_by_cap[] = {
     {CAP_DAC_READ_SEARCH, "open_by_handle_at"},
@@ -112,5 +113,4 @@ const struct seccomp_calls_of_cap seccomp_calls_by_cap[] = {
     {CAP_BPF, "bpf"},
     {CAP_PERFMON, "perf_event_open"},
 };
-const unsigned seccomp_calls_by_cap_count =
-    sizeof(seccomp_calls_by_cap) / sizeof(seccomp_calls_by_cap[0]);
+const unsigned seccomp_calls_by_cap_count = ARRAY_LENGTH(seccomp_calls_by_cap);

@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -94,7 +95,7 @@ static int open_signals(void)
 {
     sigset_t set;
     static const int ignored[] = {SIGHUP, SIGINT, SIGTERM, SIGQUIT, SIGPIPE, SIGUSR1, SIGUSR2};
-    for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(ignored); i++)
         signal(ignored[i], SIG_IGN);
     sigemptyset(&set);
     sigaddset(&set, SIGCHLD);

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -130,7 +131,7 @@ static int starter_open(struct starter *starter, const struct shim_image *image,
 static void starter_close(struct starter *starter)
 {
     int fds[] = {starter->listen_fd, starter->null_fd, starter->log_fd};
-    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fds); i++)
         fd_close(fds[i]);
     for (size_t i = 0; i < starter->procs_count; i++)
         close(starter->procs_fds[i]);

@@ -7,6 +7,7 @@
 
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "common/fs.h"
 #include "common/ip.h"
@@ -114,7 +115,7 @@ static void read_resolver(bool host_network, uint32_t dns_ip, struct buf *ret_te
         (void)file_read(AT_FDCWD, paths[0], O_NONBLOCK, RESOLV_CONF_BYTES_MAX, ret_text, &ignored);
         return;
     }
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         if (read_filtered(paths[i], ret_text) > 0)
             return;
     (void)read_filtered(paths[0], ret_text);

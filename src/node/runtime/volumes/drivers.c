@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "driver.h"
 
@@ -135,7 +136,7 @@ static const struct volume_driver drivers[] = {
 const struct volume_driver *volume_driver_of(const struct runtime_volume *volume)
 {
     const char *type = volume->remote.type != NULL ? volume->remote.type : "";
-    for (size_t i = 0; i < sizeof(drivers) / sizeof(drivers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(drivers); i++)
         if (drivers[i].kind == volume->kind &&
             (drivers[i].type == NULL || strcmp(drivers[i].type, type) == 0))
             return &drivers[i];

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "driver.h"
 #include "os/file.h"
@@ -36,7 +37,7 @@ static unsigned long flag_of(const char *option, size_t length)
                  {"nodiratime", MS_NODIRATIME},
                  {"noexec", MS_NOEXEC},
                  {"sync", MS_SYNCHRONOUS}};
-    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(flags); i++)
         if (strlen(flags[i].name) == length && strncmp(flags[i].name, option, length) == 0)
             return flags[i].flag;
     return 0;
@@ -118,7 +119,7 @@ static int mount_newest(const struct volume_mount *request, const char *source, 
                         const struct options *options)
 {
     static const char *const versions[] = {"vers=4.2,", "vers=4.1,", "vers=4.0,"};
-    size_t count = options->has_version ? 1 : sizeof(versions) / sizeof(versions[0]);
+    size_t count = options->has_version ? 1 : ARRAY_LENGTH(versions);
     unsigned long flags = options->flags | MS_NOSUID | MS_NODEV;
     for (size_t i = 0; i < count; i++) {
         char text[OPTIONS_BYTES + 1];

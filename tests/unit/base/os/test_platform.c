@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "os/file.h"
 #include "os/platform.h"
 
@@ -65,11 +66,11 @@ START_TEST(paths_stay_below_their_directory)
     ck_assert(mkdir("a", 0700) == 0 && mkdir("a/b", 0700) == 0);
     ck_assert(symlink("a", "link") == 0 && symlink("../..", "a/up") == 0);
     const fd_auto_t root_fd = directory_open_path(".");
-    for (size_t i = 0; i < sizeof(inside) / sizeof(inside[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(inside); i++) {
         const fd_auto_t fd = directory_open_below(root_fd, inside[i], _i == 1);
         ck_assert_msg(closes_on_exec(fd), "%s", inside[i]);
     }
-    for (size_t i = 0; i < sizeof(rejected) / sizeof(rejected[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(rejected); i++)
         ck_assert_msg(directory_open_below(root_fd, rejected[i], _i == 1) == -1, "%s", rejected[i]);
     const fd_auto_t a_fd = directory_open_below(root_fd, "a", _i == 1);
     ck_assert(unlinkat(a_fd, "up", 0) == 0 && unlinkat(a_fd, "b", AT_REMOVEDIR) == 0);

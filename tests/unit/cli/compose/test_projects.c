@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -383,13 +384,12 @@ int main(void)
     TCase *archived = tcase_create("archived"), *generated = tcase_create("generated");
     tcase_set_timeout(archived, 60);
     tcase_set_timeout(generated, 60);
-    tcase_add_loop_test(archived, projects_give_the_expected_output, 0,
-                        sizeof(archives) / sizeof(archives[0]));
+    tcase_add_loop_test(archived, projects_give_the_expected_output, 0, ARRAY_LENGTH(archives));
     tcase_add_checked_fixture(generated, enter_directory, leave_directory);
     tcase_add_test(generated, services_are_described_in_dependency_order);
     tcase_add_loop_test(generated, a_changed_value_or_file_changes_the_pod_template, 0, 5);
     tcase_add_loop_test(generated, a_volume_of_the_image_gets_storage_unless_it_has_some, 0,
-                        sizeof(image_volumes) / sizeof(image_volumes[0]));
+                        ARRAY_LENGTH(image_volumes));
     tcase_add_test(generated, a_snapshot_restores_the_services);
     tcase_add_test(generated, a_link_does_not_copy_other_files);
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);

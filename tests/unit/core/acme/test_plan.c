@@ -9,6 +9,7 @@
 
 #include "../existing_object.h"
 #include "acme_server.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -668,7 +669,7 @@ int main(void)
     tcase_add_test(tcase, an_unused_order_is_deleted_and_the_secret_stays);
     tcase_add_test(tcase, two_ingresses_share_a_secret);
     tcase_add_loop_test(tcase, a_bad_response_is_reported_and_replaces_nothing, 0,
-                        sizeof(bad_responses) / sizeof(bad_responses[0]));
+                        ARRAY_LENGTH(bad_responses));
     tcase_add_test(tcase, failed_validations_back_off_until_an_edit);
     tcase_add_loop_test(tcase, retry_after_outlasts_edits_and_the_ingress, 0, 2);
     tcase_add_test(tcase, a_users_secret_is_kept_and_its_expiry_announced);

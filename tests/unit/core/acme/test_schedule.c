@@ -3,6 +3,8 @@
 
 #include <check.h>
 
+#include "base/array.h"
+
 #define NOW UINT64_C(784111000000) /* 1994-11-06T08:36:40Z */
 
 START_TEST(renews_after_two_thirds_unless_told_otherwise)
@@ -19,7 +21,7 @@ START_TEST(renews_after_two_thirds_unless_told_otherwise)
         {{.renew_before_percent = 99}, 30},
     };
     const struct validity validity = {NOW, NOW + 90 * DAY_MS};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         ck_assert_uint_eq(schedule_renewal(validity, &cases[i].request),
                           NOW + cases[i].day * DAY_MS);
     ck_assert_uint_eq(schedule_warning(validity), NOW + 76 * DAY_MS);

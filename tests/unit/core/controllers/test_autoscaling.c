@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "autoscaling/algorithm.h"
+#include "base/array.h"
 
 #define MINUTE_MS 60000
 
@@ -63,7 +64,7 @@ START_TEST(scale_up_adds_four_or_doubles)
     const struct scaling_spec spec = usual();
     struct scaling_history history = {.proposals_count = 0};
     uint32_t replicas = 1;
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         replicas = scaling_decide(&history, &spec, (i + 1) * SCALING_STEP_MS, replicas, 100);
         ck_assert_uint_eq(replicas, steps[i]);
         ck_assert_str_eq(history.limit, i < 2 ? "ScaleUpLimit" : "TooManyReplicas");
@@ -128,8 +129,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/controllers/autoscaling");
     TCase *tcase = tcase_create("autoscaling");
-    tcase_add_loop_test(tcase, load_determines_the_replica_count, 0,
-                        sizeof(proposals) / sizeof(proposals[0]));
+    tcase_add_loop_test(tcase, load_determines_the_replica_count, 0, ARRAY_LENGTH(proposals));
     tcase_add_test(tcase, scale_up_adds_four_or_doubles);
     tcase_add_test(tcase, min_and_disabled_policies);
     tcase_add_test(tcase, an_oscillating_load_does_not_flap);

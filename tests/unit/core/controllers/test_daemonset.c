@@ -1,6 +1,7 @@
 /* Tests that a DaemonSet runs a pod on each eligible node and limits disruption during updates. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "candidates/candidates.h"
 #include "control_internal.h"
 #include "world.h"
@@ -178,8 +179,7 @@ int main(void)
     TCase *tcase = tcase_create("daemonset");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, every_node_runs_one_pod_including_returning_nodes);
-    tcase_add_loop_test(tcase, an_update_respects_max_unavailable, 0,
-                        sizeof(strategies) / sizeof(strategies[0]));
+    tcase_add_loop_test(tcase, an_update_respects_max_unavailable, 0, ARRAY_LENGTH(strategies));
     tcase_add_test(tcase, with_a_surge_no_node_is_without_a_pod);
     tcase_add_test(tcase, a_bad_version_stops_one_pod_and_is_replaced_at_once);
     tcase_add_test(tcase, an_ineligible_node_reports_why_and_is_not_replaced);

@@ -1,6 +1,7 @@
 /* Tests which pods a Deployment has while its rollout cannot finish (proto/placement.md 5). */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "world.h"
 
 #define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
@@ -207,7 +208,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/controllers/demand");
     TCase *tcase = tcase_create("demand");
-    const int count = (int)(sizeof(held) / sizeof(held[0]));
+    const int count = (int)ARRAY_LENGTH(held);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, lost_old_pods_return, 0, count);
     tcase_add_loop_test(tcase, old_pods_leave_a_node, 0, count);
@@ -219,7 +220,7 @@ int main(void)
     tcase_add_test(tcase, a_failing_pod_makes_room_for_its_repair);
     tcase_add_test(tcase, a_stalled_pod_does_not_block_added_replicas);
     tcase_add_loop_test(tcase, a_stalled_pod_stays_if_it_may_have_converted_data, 0,
-                        (int)(sizeof(volumes) / sizeof(volumes[0])));
+                        (int)ARRAY_LENGTH(volumes));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

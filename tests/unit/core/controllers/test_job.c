@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
@@ -84,7 +85,7 @@ END_TEST
 START_TEST(failures_back_off_exponentially)
 {
     static const boot_ms_t pauses_ms[] = {10000, 20000, 40000, 80000, 160000, 320000};
-    for (uint32_t i = 0; i < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
+    for (uint32_t i = 0; i < ARRAY_LENGTH(pauses_ms); i++) {
         slots[0].outcome.failures = i + 1;
         slots[0].outcome.failed_boot_ms = NOW;
         expect_fill("wfww");
@@ -185,7 +186,7 @@ START_TEST(the_first_matching_success_rule_decides)
     } cases[] = {{"----", JOB_NO_RULE}, {"s---", JOB_NO_RULE}, {"s-s-", 0},
                  {"-s-s", 1},           {"ss--", 3},           {"ssss", 0}};
     spec.run.success_rules = policy->rules;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         for (int k = 0; k < SLOTS; k++)
             slots[k].outcome.succeeded = cases[i].succeeded[k] == 's';
         ck_assert_uint_eq(job_run_of(&view).success_rule, cases[i].rule);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "scheduling/scheduling.h"
@@ -728,7 +729,7 @@ START_TEST(generated_pod_names_are_valid_host_names)
          "a234567890b234567890c234567890d234567890e2345-bbbbbbbbb-bbbbb"},
     };
     static const uint8_t uid[16] = {0};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         struct buf name = BUF_INIT;
         const struct model_workload spec = {.name = rows[i].name};
         rows[i].controller->name_pod(&spec, 0, uid, &name);
@@ -758,7 +759,7 @@ int main(void)
     tcase_add_test(tcase, scaling_down_stops_the_last_ordinals);
     tcase_add_test(tcase, a_pod_with_clients_serves_until_they_are_notified);
     tcase_add_loop_test(tcase, an_unconfirmed_withdrawal_delays_a_stop_for_a_limited_time, 0,
-                        sizeof(unconfirmed) / sizeof(unconfirmed[0]));
+                        ARRAY_LENGTH(unconfirmed));
     tcase_add_test(tcase, pods_start_elsewhere_before_their_node_leaves);
     tcase_add_test(tcase, a_terminated_pod_is_replaced);
     tcase_add_test(tcase, an_evicted_pod_is_replaced_elsewhere_and_stays_visible);

@@ -1,6 +1,7 @@
 /* Tests that high-priority pods preempt lower-priority pods (proto/placement.md 10). */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "world.h"
 
 #define HIGH "\"priorityClassName\":\"system-cluster-critical\","
@@ -176,7 +177,7 @@ int main(void)
     tcase_add_loop_test(tcase, no_preemption_at_equal_priority_or_with_free_capacity, 0, 2);
     tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
     tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,
-                        sizeof(conflicts) / sizeof(conflicts[0]));
+                        ARRAY_LENGTH(conflicts));
     tcase_add_loop_test(tcase, a_pod_that_the_preemptor_must_run_beside_is_spared, 0, 2);
     tcase_add_test(tcase, a_daemonset_preempts_although_another_node_has_its_pod);
     tcase_add_loop_test(tcase, old_pods_keep_their_own_priority, 0, 2);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -791,13 +792,13 @@ int main(void)
     tcase_add_loop_test(tcase, a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar, 0,
                         2);
     tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
-                        sizeof(loss_examples) / sizeof(loss_examples[0]));
+                        ARRAY_LENGTH(loss_examples));
     tcase_add_loop_test(tcase, a_replica_of_replaced_data_is_withheld_until_it_is_refreshed, 0, 4);
     tcase_add_loop_test(tcase, a_refresh_from_a_former_node_does_not_make_a_replica_recent, 0,
-                        sizeof(source_examples) / sizeof(source_examples[0]));
+                        ARRAY_LENGTH(source_examples));
     tcase_add_loop_test(tcase,
                         after_an_outage_a_failover_waits_for_the_delay_and_keeps_the_maximum_age, 0,
-                        sizeof(outage_examples) / sizeof(outage_examples[0]));
+                        ARRAY_LENGTH(outage_examples));
     tcase_add_loop_test(tcase, the_reported_loss_ends_with_the_lease_and_ignores_a_wrong_clock, 0,
                         2);
     tcase_add_loop_test(tcase, a_stopping_agent_gives_up_the_lease_of_a_volume_in_use, 0, 2);
@@ -805,7 +806,7 @@ int main(void)
         tcase, a_stopping_agent_waits_for_the_first_reconciliation_of_a_leased_volume, 0, 4);
     tcase_add_loop_test(tcase, unanswered_extensions_end_with_the_lease, 0, 2);
     tcase_add_loop_test(tcase, a_change_of_the_voters_does_not_age_a_replica, 0,
-                        sizeof(witness_examples) / sizeof(witness_examples[0]));
+                        ARRAY_LENGTH(witness_examples));
     tcase_add_test(tcase, no_refresh_starts_while_the_driver_would_ask_a_former_node);
     tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,

@@ -2,6 +2,7 @@
  * (proto/placement.md 5). */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "world.h"
 
@@ -478,7 +479,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/controllers/rollout");
     TCase *tcase = tcase_create("rollout");
-    const int count = (int)(sizeof(limits) / sizeof(limits[0]));
+    const int count = (int)ARRAY_LENGTH(limits);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, stays_within_surge_and_unavailable, 0, count);
     tcase_add_test(tcase, without_local_capacity_the_new_pod_starts_elsewhere);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "scheduling/scheduling.h"
 #include "state/workloads.h"
 
@@ -84,7 +85,7 @@ int main(void)
     Suite *suite = suite_create("yielding");
     TCase *tcase = tcase_create("victims");
     tcase_add_loop_test(tcase, the_victim_is_the_same_on_one_node_and_on_many, 0,
-                        sizeof(cases) / sizeof(cases[0]));
+                        ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -23,7 +24,6 @@
 #include "shoal/floating.h"
 #include "shoal/gateways.h"
 
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 #define WEB          "backendRefs: [{name: web, port: 80}]"
 #define PARENT       "parentRefs: [{name: g, namespace: infra}]"
 #define OPEN         "port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}"
@@ -700,7 +700,7 @@ struct random_write {
     char key[MODEL_KEY_TEXT_BYTES_MAX], body[1000];
 };
 
-#define PICK(prng, array) (array)[prng_below(prng, COUNT(array))]
+#define PICK(prng, array) (array)[prng_below(prng, (int)ARRAY_LENGTH(array))]
 static const uint64_t seeds[] = {1, 2, 4, 7, 31, 72};
 static const char *const tenants[] = {"red", "blue", "infra"};
 static const char *const random_hosts[] = {"x.a.io", "*.a.io", ""};
@@ -808,7 +808,7 @@ static int find_server(const char *host, bool counts_closed)
         }
         arena_fini(&arena);
     }
-    for (int i = 0; i < COUNT(tenants) && has_route; i++)
+    for (int i = 0; i < (int)ARRAY_LENGTH(tenants) && has_route; i++)
         if (strcmp(tenants[i], owner) == 0)
             return i;
     return -1;
@@ -848,16 +848,16 @@ static bool asks_for_name(const struct random_write *write, const char *owner)
 /* Stores the writes, which different nodes have accepted at the same time. */
 static void store_and_check(const struct random_write *writes, size_t count, struct buf *history)
 {
-    int before[COUNT(random_hosts)];
-    bool may_move[COUNT(random_hosts)] = {false}, is_delegated = false;
-    for (int i = 0; i < COUNT(random_hosts); i++)
+    int before[(int)ARRAY_LENGTH(random_hosts)];
+    bool may_move[(int)ARRAY_LENGTH(random_hosts)] = {false}, is_delegated = false;
+    for (int i = 0; i < (int)ARRAY_LENGTH(random_hosts); i++)
         before[i] = find_server(random_hosts[i], false);
     /* Requests for a name without routes go to the wildcard. */
     const bool is_under_wildcard = find_server(random_hosts[0], true) < 0;
     if (is_under_wildcard)
         before[0] = before[1];
     for (const struct random_write *write = writes; write < writes + count; write++) {
-        for (int i = 0; i < COUNT(random_hosts); i++)
+        for (int i = 0; i < (int)ARRAY_LENGTH(random_hosts); i++)
             may_move[i] |= before[i] >= 0 && gives_up(write, tenants[before[i]], random_hosts[i]);
         is_delegated |= before[1] >= 0 && asks_for_name(write, tenants[before[1]]);
         buf_printf(history, "%s %s %s\n", write > writes ? "+" : "-", write->key, write->body);
@@ -866,7 +866,7 @@ static void store_and_check(const struct random_write *writes, size_t count, str
         *find_written(write->key) = *write;
     }
     may_move[0] |= is_under_wildcard && (may_move[1] || is_delegated);
-    for (int i = 0; i < COUNT(random_hosts); i++) {
+    for (int i = 0; i < (int)ARRAY_LENGTH(random_hosts); i++) {
         const int after = find_server(random_hosts[i], true);
         if (before[i] < 0 || may_move[i] || after < 0 || after == before[i])
             continue;
@@ -1098,9 +1098,9 @@ int main(void)
     TCase *random = tcase_create("random");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, rules_compile_into_routes, 0, COUNT(rules));
-    tcase_add_loop_test(tcase, routes_attach_to_listeners, 0, COUNT(attachments));
-    tcase_add_loop_test(tcase, no_value_crashes_the_core, 0, COUNT(samples));
+    tcase_add_loop_test(tcase, rules_compile_into_routes, 0, ARRAY_LENGTH(rules));
+    tcase_add_loop_test(tcase, routes_attach_to_listeners, 0, ARRAY_LENGTH(attachments));
+    tcase_add_loop_test(tcase, no_value_crashes_the_core, 0, ARRAY_LENGTH(samples));
     tcase_add_test(tcase, a_reference_to_another_namespace_needs_a_grant);
     tcase_add_test(tcase, a_host_belongs_to_one_namespace_across_ingresses_and_routes);
     tcase_add_test(tcase, a_hostname_is_reserved_before_it_is_served);
@@ -1119,12 +1119,12 @@ int main(void)
     tcase_add_test(tcase, the_oldest_gateway_or_service_gets_an_address);
     tcase_add_test(tcase, a_gateway_reports_each_listener);
     tcase_add_test(tcase, other_controllers_are_left_alone);
-    tcase_add_loop_test(tcase, an_invalid_field_is_named, 0, COUNT(invalid_fields));
+    tcase_add_loop_test(tcase, an_invalid_field_is_named, 0, ARRAY_LENGTH(invalid_fields));
     tcase_set_timeout(nodes, 60);
     tcase_add_test(nodes, one_node_writes_and_another_takes_over);
     tcase_add_checked_fixture(random, setup, teardown);
     tcase_set_timeout(random, 60);
-    tcase_add_loop_test(random, no_sequence_of_writes_takes_a_served_host, 0, COUNT(seeds));
+    tcase_add_loop_test(random, no_sequence_of_writes_takes_a_served_host, 0, ARRAY_LENGTH(seeds));
     suite_add_tcase(suite, random);
     suite_add_tcase(suite, tcase);
     suite_add_tcase(suite, nodes);

@@ -3,6 +3,8 @@
 
 #include <check.h>
 
+#include "base/array.h"
+
 static struct batches *batches;
 static const uint8_t data[1024];
 static const struct bytes small = {data, 1}, large = {data, sizeof(data)};
@@ -46,7 +48,7 @@ END_TEST
 START_TEST(a_missing_batch_is_requested_from_the_last_announcer_with_backoff)
 {
     static const boot_ms_t times[] = {0, 15, 30, 45, 75, 105, 135, 195, 255, 315, 435, 555};
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(times); i++) {
         batches_announced(batches, 0, 7, 100 + i);
         ck_assert_uint_eq(batches_deadline(batches), times[i]);
         ck_assert_uint_eq(batches_take_requests(batches, times[i], 4, ids, &peer), 1);

@@ -1,6 +1,7 @@
 /* Tests the gossip queue in isolation, and dissemination across many queues (proto/gossip.md 8). */
 #include "gossip/gossip.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "gossip/duplicate_cache.h"
@@ -72,7 +73,7 @@ START_TEST(test_an_update_is_retransmitted_and_then_dropped)
         {GOSSIP_STATE, 5, 6},     {GOSSIP_SYSTEM, 64, 14},   {GOSSIP_STATE, 64, 12},
         {GOSSIP_STATE, 1000, 14}, {GOSSIP_STATE, 10000, 17},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct gossip *gossip = queue_of(0, 0);
         enqueue(gossip, cases[i].class, 1, 0, 7, 50);
         uint32_t times = 0;
@@ -153,7 +154,7 @@ START_TEST(test_in_a_storm_state_is_sent_as_hints)
         {GOSSIP_STATE, 5, false, true, true, {12, 0}},
         {GOSSIP_SYSTEM, 5, true, true, false, {14, 0}},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         bool storm = false;
         struct send_counts send_counts = count_sends(
             cases[i].class, cases[i].pause_ms, cases[i].may_hint, cases[i].comes_again, &storm);
@@ -638,7 +639,7 @@ START_TEST(test_different_messages_are_not_skipped)
     struct gossip_heard *heard = gossip_heard_new(7);
     uint64_t key = 0;
     gossip_heard_note(heard, start, text_of("a record of thirty-eight bytes, v. 001"), 1);
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(others); i++)
         ck_assert_uint_eq(gossip_heard_size(heard, start, text_of(others[i]), &key), 0);
     gossip_heard_note(heard, start, text_of("too short to be noted"), 2);
     ck_assert_uint_eq(gossip_heard_size(heard, start, text_of("too short to be noted"), &key), 0);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/text.h"
 
 #define TRIALS 100
@@ -96,7 +97,7 @@ START_TEST(test_silent_death_in_other_sizes)
 {
     static const size_t sizes[] = {2, 3, 4, 9, 16};
     struct spread probe;
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++)
         measure(sizes[i], 0, 20, &probe);
 }
 END_TEST
@@ -140,7 +141,7 @@ static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_f
 START_TEST(test_death_with_refused_connections)
 {
     static const size_t sizes[] = {3, 5, 32, 64};
-    for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++) {
+    for (size_t s = 0; s < ARRAY_LENGTH(sizes); s++) {
         uint64_t first[TRIALS], all[TRIALS];
         size_t trials = sizes[s] <= 5 ? 40 : 10;
         char what[80];
@@ -247,7 +248,7 @@ int main(void)
     tcase_add_test(tcase, test_silent_death_in_other_sizes);
     tcase_add_test(tcase, test_death_with_refused_connections);
     tcase_add_loop_test(tcase, test_an_announced_restart_delays_eviction_for_one_generation, 0,
-                        sizeof(restarts) / sizeof(restarts[0]));
+                        ARRAY_LENGTH(restarts));
     tcase_add_test(tcase, test_a_round_is_not_skipped_after_a_failed_probe);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");

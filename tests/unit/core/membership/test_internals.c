@@ -1,6 +1,7 @@
 /* Tests the module's internals in isolation: the suspicion window, the roster and records. */
 #include "table.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
 
@@ -19,7 +20,7 @@ START_TEST(test_window_follows_lifeguard)
         {0, 2, 3600}, {1, 2, 1708}, {2, 2, 600},  {0, 1, 3600}, {1, 1, 600},
         {0, 0, 3600}, {5, 0, 3600}, /* With two members, no confirmation is possible. */
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         ck_assert_uint_eq(window_ms(600, 3600, cases[i].confirmations, cases[i].wanted),
                           cases[i].expected_ms);
     ck_assert_uint_eq(window_ms(7, 7, 1, 3), 7);
@@ -37,7 +38,7 @@ START_TEST(test_window_grows_with_the_cluster)
         {8, 600, 3},     {16, 850, 3},    {24, 975, 3},     {32, 1100, 3}, {64, 1350, 3},
         {1024, 2350, 3}, {8192, 3100, 3}, {65536, 3850, 3},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         ck_assert_uint_eq(window_min_ms(&lan, cases[i].live), cases[i].min_ms);
         ck_assert_uint_eq(window_confirmations_wanted(cases[i].live), cases[i].wanted);
     }

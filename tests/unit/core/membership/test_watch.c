@@ -5,6 +5,8 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
+
 static struct cluster *cluster_that_watches(size_t members, uint64_t seed)
 {
     struct cluster *cluster = cluster_new(members, seed);
@@ -56,7 +58,7 @@ static uint64_t death_ms(size_t members, uint64_t seed)
 START_TEST(test_a_process_exit_is_detected_immediately)
 {
     static const size_t sizes[] = {2, 3, 5, 32, 64};
-    for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++)
+    for (size_t s = 0; s < ARRAY_LENGTH(sizes); s++)
         for (uint64_t seed = 0; seed < (sizes[s] <= 5 ? 20 : 5); seed++)
             ck_assert_uint_le(death_ms(sizes[s], 100 * sizes[s] + seed), 300);
 }

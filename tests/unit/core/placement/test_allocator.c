@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
@@ -414,8 +415,7 @@ int main(void)
     Suite *suite = suite_create("core/placement/allocator");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, each_resource_is_counted, 0,
-                        (int)(sizeof(dimensions) / sizeof(dimensions[0])));
+    tcase_add_loop_test(tcase, each_resource_is_counted, 0, (int)ARRAY_LENGTH(dimensions));
     tcase_add_test(tcase, forbidden_privileges_are_rejected_unless_already_running);
     tcase_add_test(tcase, unsupported_user_namespaces_are_rejected_with_a_reason);
     tcase_add_test(tcase, pods_are_counted);
@@ -426,7 +426,7 @@ int main(void)
     tcase_add_test(tcase, a_resize_never_overcommits);
     tcase_add_test(tcase, running_pods_are_reserved_unconditionally);
     tcase_add_test(tcase, a_pod_that_cannot_start_yields_its_ports_to_other_namespaces);
-    tcase_add_loop_test(tcase, host_ports, 0, (int)(sizeof(ports) / sizeof(ports[0])));
+    tcase_add_loop_test(tcase, host_ports, 0, (int)ARRAY_LENGTH(ports));
     tcase_add_test(tcase, allocated_lists_used_resources);
     tcase_add_test(tcase, long_names_fit_the_reason);
     suite_add_tcase(suite, tcase);

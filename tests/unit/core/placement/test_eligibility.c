@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "placement/eligibility.h"
 
 #define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
@@ -239,7 +240,7 @@ static struct wire_member member_of(const struct node *node)
         .name = {(const uint8_t *)node->name, strlen(node->name)},
         .unschedulable = node->cordoned,
         .labels = labels,
-        .labels_count = sizeof(labels) / sizeof(labels[0]),
+        .labels_count = ARRAY_LENGTH(labels),
         .taints = node->taints,
         .taints_count = node->taints_count,
         .capacity = {.cpu_milli = 4000,
@@ -247,7 +248,7 @@ static struct wire_member member_of(const struct node *node)
                      .ephemeral_bytes = 2000,
                      .pods = 10,
                      .devices = devices,
-                     .devices_count = sizeof(devices) / sizeof(devices[0])},
+                     .devices_count = ARRAY_LENGTH(devices)},
     };
 }
 
@@ -333,12 +334,11 @@ int main(void)
 {
     Suite *suite = suite_create("core/placement/eligibility");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, verdicts, 0, (int)(sizeof(cases) / sizeof(cases[0])));
-    tcase_add_loop_test(tcase, affinity_matches_labels, 0,
-                        (int)(sizeof(requirements) / sizeof(requirements[0])));
+    tcase_add_loop_test(tcase, verdicts, 0, (int)ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, affinity_matches_labels, 0, (int)ARRAY_LENGTH(requirements));
     tcase_add_test(tcase, a_node_with_no_pod_capacity_is_ineligible);
     tcase_add_loop_test(tcase, a_shortage_names_the_resource_and_amounts, 0,
-                        (int)(sizeof(shortages) / sizeof(shortages[0])));
+                        (int)ARRAY_LENGTH(shortages));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

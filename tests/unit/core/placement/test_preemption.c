@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "placement/preemption.h"
 
 #define ROOM 10
@@ -58,8 +59,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/placement/preemption");
     TCase *tcase = tcase_create("preemption");
-    tcase_add_loop_test(tcase, victims_are_minimal_and_lowest_priority, 0,
-                        sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, victims_are_minimal_and_lowest_priority, 0, ARRAY_LENGTH(cases));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "placement/preference_list.h"
 
@@ -271,15 +272,13 @@ int main(void)
 {
     Suite *suite = suite_create("core/placement/preference_list");
     TCase *logarithm = tcase_create("logarithm");
-    tcase_add_loop_test(logarithm, logarithm_is_exact, 0,
-                        (int)(sizeof(logarithms) / sizeof(logarithms[0])));
+    tcase_add_loop_test(logarithm, logarithm_is_exact, 0, (int)ARRAY_LENGTH(logarithms));
     tcase_add_test(logarithm, logarithm_of_a_power_of_two_is_an_integer);
     tcase_add_test(logarithm, logarithm_is_monotonic);
     tcase_add_test(logarithm, logarithm_agrees_with_the_library);
     suite_add_tcase(suite, logarithm);
     TCase *chain = tcase_create("preference_list");
-    tcase_add_loop_test(chain, scores_match_the_protocol, 0,
-                        (int)(sizeof(golden) / sizeof(golden[0])));
+    tcase_add_loop_test(chain, scores_match_the_protocol, 0, (int)ARRAY_LENGTH(golden));
     tcase_add_test(chain, preference_lists_match_the_protocol);
     tcase_add_test(chain, ties_go_to_the_smaller_id);
     tcase_add_test(chain, short_preference_lists);

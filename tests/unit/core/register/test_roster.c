@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "register/roster.h"
 
@@ -232,11 +233,11 @@ int main(void)
 {
     Suite *suite = suite_create("core/register/roster");
     TCase *tcase = tcase_create("roster");
-    tcase_add_loop_test(tcase, counts_majorities, 0, (int)(sizeof(quorums) / sizeof(quorums[0])));
+    tcase_add_loop_test(tcase, counts_majorities, 0, (int)ARRAY_LENGTH(quorums));
     tcase_add_loop_test(tcase, any_two_quorums_intersect, 0, 50);
     tcase_add_test(tcase, the_newer_roster_wins);
     tcase_add_test(tcase, invalid_rosters_are_rejected);
-    tcase_add_loop_test(tcase, plans_the_voters, 0, (int)(sizeof(plans) / sizeof(plans[0])));
+    tcase_add_loop_test(tcase, plans_the_voters, 0, (int)ARRAY_LENGTH(plans));
     tcase_add_test(tcase, voters_are_spread_across_zones);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

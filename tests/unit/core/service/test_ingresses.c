@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "lib.h"
 #include "service/ingress.h"
 #include "service/refresh.h"
 
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
-#define BACKEND      "{\"service\":{\"name\":\"s\",\"port\":{\"number\":1}}}"
+#define BACKEND "{\"service\":{\"name\":\"s\",\"port\":{\"number\":1}}}"
 
 static struct store *store;
 static struct services *services;
@@ -227,7 +227,7 @@ int main(void)
     tcase_set_timeout(tcase, 30);
     tcase_add_loop_test(tcase, the_oldest_ingress_wins_in_any_order_of_arrival, 0, 6);
     tcase_add_loop_test(tcase, an_older_ingress_cannot_add_a_host_of_another_namespace, 0,
-                        COUNT(writes));
+                        ARRAY_LENGTH(writes));
     tcase_add_test(tcase, a_namespace_exhausts_only_its_own_budget);
     tcase_add_test(tcase, protection_that_is_not_enforced_is_rejected_or_reported);
     suite_add_tcase(suite, tcase);

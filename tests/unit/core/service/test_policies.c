@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "lib.h"
 #include "service/refresh.h"
@@ -435,14 +436,13 @@ int main(void)
 {
     Suite *suite = suite_create("core/service/policies");
     TCase *tcase = tcase_create("policies");
-    tcase_add_loop_test(tcase, policies_compile_to_addresses, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, policies_compile_to_addresses, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, policies_are_additive_and_changes_are_detected);
     tcase_add_test(tcase, a_terminating_pod_keeps_its_rules);
-    tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0,
-                        sizeof(floods) / sizeof(floods[0]));
+    tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0, ARRAY_LENGTH(floods));
     tcase_add_test(tcase, a_policy_elsewhere_makes_new_pods_wait);
     tcase_add_loop_test(tcase, the_agent_connects_only_where_a_pod_could, 0,
-                        sizeof(requests) / sizeof(requests[0]));
+                        ARRAY_LENGTH(requests));
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "lib.h"
@@ -469,7 +470,7 @@ START_TEST(missing_endpoints_are_explained)
     };
     struct world world = begin();
     put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char name[8], spec[200];
         TEXT_FORMAT(name, "x%zu", i);
         TEXT_FORMAT(spec, "'selector':{%s},'ports':[{'port':80,'targetPort':%s}]",
@@ -761,8 +762,7 @@ int main(void)
     tcase_add_test(tcase, no_service_gets_the_address_of_the_api);
     tcase_add_test(tcase, no_service_gets_the_name_of_the_api);
     tcase_add_test(tcase, ingresses_and_older_services_keep_their_ports);
-    tcase_add_loop_test(tcase, the_agents_keep_their_ports, 0,
-                        (int)(sizeof(agent_ports) / sizeof(agent_ports[0])));
+    tcase_add_loop_test(tcase, the_agents_keep_their_ports, 0, (int)ARRAY_LENGTH(agent_ports));
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, missing_endpoints_are_explained);
     tcase_add_test(tcase, addresses_stay_in_the_range_of_the_cluster);
@@ -771,7 +771,7 @@ int main(void)
     tcase_add_test(tcase, the_strictest_pool_decides);
     tcase_add_test(tcase, the_older_service_keeps_a_permitted_floating_address);
     tcase_add_loop_test(tcase, compatible_services_share_a_floating_address, 0,
-                        sizeof(sharings) / sizeof(sharings[0]));
+                        ARRAY_LENGTH(sharings));
     tcase_add_test(tcase, the_services_of_an_address_are_limited);
     tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
     suite_add_tcase(suite, tcase);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -47,7 +48,7 @@ static void send(struct cluster *cluster, size_t from, const struct effect *effe
 
 static void note_response(struct cluster *cluster, const struct effect *effect)
 {
-    if (effect->request >= sizeof(cluster->responses) / sizeof(cluster->responses[0]))
+    if (effect->request >= ARRAY_LENGTH(cluster->responses))
         return;
     struct response *response = &cluster->responses[effect->request];
     ck_assert_uint_eq(response->request, 0); /* Each request gets exactly one response. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "cluster.h"
@@ -22,7 +23,7 @@ static void note_call(const struct effects *effects)
 {
     for (size_t i = 0; i < effects->count; i++)
         if (effects->items[i].kind == EFFECT_ADMIT) {
-            ck_assert_uint_lt(tickets_count, sizeof(tickets) / sizeof(tickets[0]));
+            ck_assert_uint_lt(tickets_count, ARRAY_LENGTH(tickets));
             tickets[tickets_count++] = effects->items[i].request;
         }
 }

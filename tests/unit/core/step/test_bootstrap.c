@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "cluster.h"
 
@@ -185,8 +186,7 @@ int main(void)
     tcase_add_test(tcase, constant_writes_do_not_block_a_new_node);
     tcase_add_test(tcase, a_node_that_cannot_hold_the_state_tells_its_peers);
     tcase_add_test(tcase, a_source_that_never_matches_is_abandoned);
-    tcase_add_loop_test(tcase, the_disk_state_applies_after_a_restart, 0,
-                        sizeof(starts) / sizeof(starts[0]));
+    tcase_add_loop_test(tcase, the_disk_state_applies_after_a_restart, 0, ARRAY_LENGTH(starts));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -690,7 +691,7 @@ START_TEST(retain_does_not_protect_other_dependents)
     static const char *const names[] = {"data-logs", "data-other-0", "data-db-x", "data-xdb-0"};
     submit_policy(0, "Retain");
     expect_claims("db-0 db-1 db-2 ");
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         char key[128];
         TEXT_FORMAT(key, "persistentvolumeclaims/default/%s", names[i]);
         put_dependent(key, claim(names[i]));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "cluster.h"
 
@@ -307,7 +308,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, a_wrong_clock_is_overridden_and_reported_until_corrected, 0,
-                        2 * sizeof(errors) / sizeof(errors[0]));
+                        2 * ARRAY_LENGTH(errors));
     tcase_add_loop_test(tcase, clocks_that_jump_one_after_the_other_are_followed, 1, 6);
     tcase_add_loop_test(tcase, clocks_that_are_corrected_imprecisely_are_followed, 0, 8);
     tcase_add_loop_test(tcase, one_correct_clock_keeps_the_time_if_the_others_disagree, 3, 6);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_search.h"
@@ -43,8 +44,6 @@ static const struct sample lookalikes[] = {
     {"configmaps/default/a", "{'data':{'color':'1','schedulerName':'turbo'}}", NULL},
     {"pods/default/a", SPEC("plain"), NULL},
 };
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static struct cluster c;
 
@@ -117,9 +116,10 @@ int main(void)
 {
     Suite *suite = suite_create("core/step/features");
     TCase *tcase = tcase_create("features");
-    tcase_add_loop_test(tcase, a_lookalike_uses_no_feature, 0, COUNT(lookalikes));
-    tcase_add_loop_test(tcase, a_sample_is_rejected_beside_an_older_agent, 0, COUNT(samples));
-    tcase_add_loop_test(tcase, a_sample_keeps_an_older_agent_out, 0, COUNT(samples));
+    tcase_add_loop_test(tcase, a_lookalike_uses_no_feature, 0, ARRAY_LENGTH(lookalikes));
+    tcase_add_loop_test(tcase, a_sample_is_rejected_beside_an_older_agent, 0,
+                        ARRAY_LENGTH(samples));
+    tcase_add_loop_test(tcase, a_sample_keeps_an_older_agent_out, 0, ARRAY_LENGTH(samples));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "cluster.h"
 #include "shoal/evictions.h"
@@ -59,7 +60,7 @@ START_TEST(profiles_differ_in_detection_time)
         {CORE_PROFILE_WAN, 13000},
     };
     uint64_t fastest_ms = 0;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct core_member member = {.evictable = false};
         start(4, cases[i].profile);
         cluster_kill(&c, 3);
@@ -292,7 +293,7 @@ START_TEST(a_damaged_disk_is_rejected_in_every_table)
     config->self.address =
         (struct wire_address){.ip = {[10] = 0xff, [11] = 0xff, [12] = 10}, .port = 7600};
     struct core *core = core_new(config, (struct instant){.boot_ms = 1, .wall_ms = WALL_0});
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(tables); i++) {
         struct error error = ERROR_INIT;
         ck_assert_int_eq(core_restore(core, tables[i], (struct bytes){garbage, 4},
                                       (struct bytes){garbage, sizeof(garbage)}, &error),

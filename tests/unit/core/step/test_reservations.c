@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -521,26 +522,25 @@ START_TEST(only_claims_that_list_each_other_move_together)
 }
 END_TEST
 
-#define COUNT(array) (int)(sizeof(array) / sizeof((array)[0]))
-
 int main(void)
 {
     Suite *suite = suite_create("core/step/reservations");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_claim_is_bound_when_kubernetes_binds_it, 0, COUNT(cases));
+    tcase_add_loop_test(tcase, a_claim_is_bound_when_kubernetes_binds_it, 0, ARRAY_LENGTH(cases));
     tcase_add_test(tcase, a_volume_goes_to_one_claim_and_then_to_the_next);
     tcase_add_test(tcase, a_volume_that_names_its_claim_beats_a_smaller_one);
     tcase_add_loop_test(tcase, the_first_pod_chooses_the_node_of_its_reserved_volumes, 0, PEERS);
     tcase_add_loop_test(tcase, a_reservation_lapses_when_its_volume_is_reassigned, 0,
-                        COUNT(reassignments));
+                        ARRAY_LENGTH(reassignments));
     tcase_add_test(tcase, a_lapsed_reservation_does_not_mark_the_volume);
     tcase_add_loop_test(tcase, a_claim_does_not_change_the_volume_of_another_claim, 0, 2);
     tcase_add_test(tcase, a_lowered_capacity_still_matches_the_request);
     tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
     tcase_add_test(tcase, a_claim_that_no_node_could_have_stays_pending);
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
-    tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
+    tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0,
+                        ARRAY_LENGTH(mounts));
     tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);
     tcase_add_loop_test(tcase, a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes, 0, 2);
     tcase_add_test(tcase, pods_that_start_at_once_put_a_group_on_one_node);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "cluster.h"
@@ -526,7 +527,7 @@ START_TEST(a_resized_job_runs_its_indexes_without_a_failure)
     } steps[] = {{3, 3, 0}, {1, 3, 2}, {4, 6, 2}};
     char fields[100];
     start(3, false);
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
         TEXT_FORMAT(fields,
                     "backoffLimit: %d, completionMode: Indexed, completions: %d, parallelism: %d",
                     _i, steps[i].size, steps[i].size);
@@ -698,7 +699,7 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,
-                        sizeof(matches) / sizeof(matches[0]));
+                        ARRAY_LENGTH(matches));
     tcase_add_loop_test(tcase, an_old_pod_has_its_own_toleration, 0, 2);
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
     tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);

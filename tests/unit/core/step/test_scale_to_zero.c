@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../existing_object.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "cluster.h"
@@ -590,7 +591,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_never_becomes_ready_stops_after_the_progress_deadline);
     tcase_add_test(tcase, an_autoscaler_of_an_ingress_counts_the_services_of_its_pods);
     tcase_add_loop_test(tcase, a_client_that_policies_deny_wakes_nothing, 0,
-                        sizeof(waking_policies) / sizeof(waking_policies[0]));
+                        ARRAY_LENGTH(waking_policies));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "lib.h"
 #include "records/records.h"
 #include "store/loops.h"
@@ -236,7 +237,7 @@ START_TEST(finished_assignments_outlive_their_node)
     } rows[] = {{WIRE_ASSIGNMENT_STATE_RUNNING, 0},
                 {WIRE_ASSIGNMENT_STATE_SUCCEEDED, 1},
                 {WIRE_ASSIGNMENT_STATE_FAILED, 1}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         assignment.state = rows[i].state;
         assignment.seq++;
         put_assignment(store, 0, &assignment);
@@ -513,7 +514,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, the_newest_record_wins, 0, sizeof(scenarios) / sizeof(scenarios[0]));
+    tcase_add_loop_test(tcase, the_newest_record_wins, 0, ARRAY_LENGTH(scenarios));
     tcase_add_test(tcase, the_newest_sequence_of_a_generation_is_tracked);
     tcase_add_test(tcase, a_complete_generation_ends_older_assignments);
     tcase_add_test(tcase, a_node_with_only_a_status_uses_no_extra_memory);

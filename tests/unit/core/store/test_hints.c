@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "pair.h"
 #include "sync/items.h"
@@ -129,9 +130,9 @@ START_TEST(hints_have_a_limit)
 {
     struct wire_summary items[3 * STORE_HINTS_MAX];
     struct buf datagram = BUF_INIT;
-    for (size_t i = 0; i < sizeof(items) / sizeof(items[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(items); i++)
         items[i] = (struct wire_summary){.key_hash = i + 1, .high = 1, .low = 1};
-    ck_assert_uint_eq(asked_for(0, items, sizeof(items) / sizeof(items[0])), STORE_REQUESTED_MAX);
+    ck_assert_uint_eq(asked_for(0, items, ARRAY_LENGTH(items)), STORE_REQUESTED_MAX);
     store_put_newest(a, 1, &datagram);
     ck_assert_uint_eq(datagram.size_bytes, 0); /* The store has no such records. */
     buf_fini(&datagram);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "lib.h"
 #include "store/hlc.h"
 
@@ -11,7 +12,7 @@ START_TEST(never_decreases_with_any_wall_clock)
     static const uint64_t walls[] = {5000, 5000, 4000, 0, 5001, 5001, 10, UINT64_MAX, 6000};
     struct hlc hlc = {.latest = 0};
     uint64_t before = 0;
-    for (size_t i = 0; i < sizeof(walls) / sizeof(walls[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(walls); i++) {
         uint64_t next = hlc_next(&hlc, walls[i]);
         ck_assert_uint_gt(next, before);
         before = next;
@@ -143,7 +144,7 @@ int main(void)
     tcase_add_test(tcase, a_full_counter_carries);
     tcase_add_test(tcase, a_new_run_repeats_no_earlier_value);
     tcase_add_test(tcase, new_values_exceed_observed_ones);
-    tcase_add_loop_test(tcase, far_ahead_is_rejected, 0, sizeof(bounds) / sizeof(bounds[0]));
+    tcase_add_loop_test(tcase, far_ahead_is_rejected, 0, ARRAY_LENGTH(bounds));
     tcase_add_test(tcase, cannot_be_driven_to_overflow);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

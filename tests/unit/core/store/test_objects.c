@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "lib.h"
 #include "store/loops.h"
 
@@ -426,7 +427,7 @@ START_TEST(objects_are_listed_by_key)
 {
     static const char *const keys[] = {"b/2", "a", "b/1", "c", "d", "e", "b/10"};
     struct store *store = make_store(1);
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
         struct wire_object object = make_object(keys[i], 10 + i, 1, 0, (uint8_t)(i + 1), "{}");
         put_object(store, &object);
     }
@@ -540,7 +541,7 @@ int main(void)
     Suite *suite = suite_create("core/store/objects");
     TCase *tcase = tcase_create("objects");
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, merge_rules, 0, sizeof(scenarios) / sizeof(scenarios[0]));
+    tcase_add_loop_test(tcase, merge_rules, 0, ARRAY_LENGTH(scenarios));
     tcase_add_loop_test(tcase, only_a_lost_write_of_a_user_is_reported, 0, 4);
     tcase_add_test(tcase, inconsistent_records_are_rejected);
     tcase_add_test(tcase, clocks_ahead_are_reported_and_implausible_ones_rejected);

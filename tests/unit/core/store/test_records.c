@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "lib.h"
 #include "store/loops.h"
@@ -55,7 +56,7 @@ START_TEST(assignments_are_found_by_each_index)
         uint32_t ordinal;
     } rows[] = {
         {3, 0x31, 9, 1}, {2, 0x22, 9, 1}, {2, 0x21, 9, 0}, {3, 0x30, 8, 300}, {2, 0x20, 9, 2}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         struct wire_assignment assignment =
             make_assignment(rows[i].node, 5, i + 1, rows[i].pod, rows[i].workload, rows[i].ordinal);
         put_assignment(store, 0, &assignment);

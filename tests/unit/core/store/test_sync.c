@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "pair.h"
@@ -373,7 +374,7 @@ START_TEST(malicious_messages_get_bounded_responses)
     message.as.want.key_hashes_count = WIRE_WANT_KEY_HASHES_COUNT_MAX;
     take(a, &message, response_max);
     static const uint64_t masks[] = {0, 1, UINT64_MAX, UINT64_C(0x5555555555555555)};
-    for (size_t i = 0; i < sizeof(masks) / sizeof(masks[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(masks); i++) {
         message =
             (struct wire_message){.type = WIRE_MESSAGE_SUMMARIES,
                                   .as.summaries = {.buckets = masks[i],

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "dns/config.h"
 #include "name_text.h"
 
@@ -47,7 +48,7 @@ int main(void)
 {
     Suite *suite = suite_create("format/dns/config");
     TCase *tcase = tcase_create("config");
-    tcase_add_loop_test(tcase, parses_resolv_conf, 0, sizeof(files) / sizeof(files[0]));
+    tcase_add_loop_test(tcase, parses_resolv_conf, 0, ARRAY_LENGTH(files));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

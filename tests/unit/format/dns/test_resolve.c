@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "dns/cache.h"
@@ -536,17 +537,15 @@ START_TEST(rejects_invalid_queries)
 }
 END_TEST
 
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
-
 int main(void)
 {
     Suite *suite = suite_create("format/dns/resolve");
     TCase *tcase = tcase_create("resolve");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, answers_from_the_zone, 0, COUNT(questions));
+    tcase_add_loop_test(tcase, answers_from_the_zone, 0, ARRAY_LENGTH(questions));
     tcase_add_loop_test(tcase, follows_a_limited_chain_of_pointers, 0, 2);
-    tcase_add_loop_test(tcase, follows_a_plan, 0, COUNT(followed));
-    tcase_add_loop_test(tcase, rejects_invalid_queries, 0, COUNT(malformed));
+    tcase_add_loop_test(tcase, follows_a_plan, 0, ARRAY_LENGTH(followed));
+    tcase_add_loop_test(tcase, rejects_invalid_queries, 0, ARRAY_LENGTH(malformed));
     tcase_add_test(tcase, a_long_chain_still_fits);
     tcase_add_test(tcase, an_alias_loop_terminates);
     tcase_add_test(tcase, removed_names_leave_nothing);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "dockerfile/expand.h"
 
 static const char *value_of(void *context, const char *name)
@@ -106,7 +107,7 @@ int main(void)
 {
     Suite *suite = suite_create("format/dockerfile/expand");
     TCase *test_case = tcase_create("expand");
-    tcase_add_loop_test(test_case, word, 0, (int)(sizeof(words) / sizeof(words[0])));
+    tcase_add_loop_test(test_case, word, 0, (int)ARRAY_LENGTH(words));
     tcase_add_test(test_case, heredocs_keep_quotes);
     tcase_add_test(test_case, depth_is_limited);
     suite_add_tcase(suite, test_case);

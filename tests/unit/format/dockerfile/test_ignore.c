@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "dockerfile/ignore.h"
 
 static const struct {
@@ -92,7 +93,7 @@ START_TEST(ignore_file)
     ck_assert_int_eq(
         dockerfile_ignore_parse(ignored_text, strlen(ignored_text), &arena, &ignore, &error), 0);
     ck_assert(ignore.has_exceptions);
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
         ck_assert_msg(dockerfile_ignores(&ignore, paths[i].path) == paths[i].ignored, "%s",
                       paths[i].path);
     arena_fini(&arena);
@@ -119,10 +120,9 @@ int main(void)
 {
     Suite *suite = suite_create("format/dockerfile/ignore");
     TCase *test_case = tcase_create("ignore");
-    tcase_add_loop_test(test_case, pattern, 0, (int)(sizeof(matches) / sizeof(matches[0])));
+    tcase_add_loop_test(test_case, pattern, 0, (int)ARRAY_LENGTH(matches));
     tcase_add_test(test_case, ignore_file);
-    tcase_add_loop_test(test_case, exceptions_below_a_directory, 0,
-                        (int)(sizeof(exceptions) / sizeof(exceptions[0])));
+    tcase_add_loop_test(test_case, exceptions_below_a_directory, 0, (int)ARRAY_LENGTH(exceptions));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "dockerfile/mode.h"
 
 static const struct {
@@ -38,7 +39,7 @@ int main(void)
 {
     Suite *suite = suite_create("format/dockerfile/mode");
     TCase *test_case = tcase_create("mode");
-    tcase_add_loop_test(test_case, mode, 0, (int)(sizeof(modes) / sizeof(modes[0])));
+    tcase_add_loop_test(test_case, mode, 0, (int)ARRAY_LENGTH(modes));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "dockerfile/dockerfile.h"
 
@@ -168,11 +169,11 @@ int main(void)
     Suite *suite = suite_create("format/dockerfile/parse");
     TCase *test_case = tcase_create("parse");
     tcase_add_checked_fixture(test_case, set_up, tear_down);
-    tcase_add_loop_test(test_case, one_line, 0, (int)(sizeof(lines) / sizeof(lines[0])));
+    tcase_add_loop_test(test_case, one_line, 0, (int)ARRAY_LENGTH(lines));
     tcase_add_test(test_case, stages_and_flags);
     tcase_add_test(test_case, heredocs_are_sources);
     tcase_add_test(test_case, triggers_are_single_instructions);
-    tcase_add_loop_test(test_case, syntax_errors, 0, (int)(sizeof(mistakes) / sizeof(mistakes[0])));
+    tcase_add_loop_test(test_case, syntax_errors, 0, (int)ARRAY_LENGTH(mistakes));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -3,11 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "htpasswd/htpasswd.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 /* From Apache's htpasswd, except for the last three, which it cannot create. */
 static const struct {
@@ -80,8 +79,8 @@ int main(void)
 {
     Suite *suite = suite_create("format/htpasswd");
     TCase *tcase = tcase_create("htpasswd");
-    tcase_add_loop_test(tcase, only_the_right_password_matches, 0, COUNT(hashes));
-    tcase_add_loop_test(tcase, an_unusable_line_admits_nobody, 0, COUNT(unusable));
+    tcase_add_loop_test(tcase, only_the_right_password_matches, 0, ARRAY_LENGTH(hashes));
+    tcase_add_loop_test(tcase, an_unusable_line_admits_nobody, 0, ARRAY_LENGTH(unusable));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,10 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 static struct bytes bytes_of(const char *text)
 {
@@ -292,14 +291,13 @@ int main(void)
 {
     Suite *suite = suite_create("format/http1");
     TCase *tcase = tcase_create("http1");
-    tcase_add_loop_test(tcase, reads_requests, 0, COUNT(requests));
-    tcase_add_loop_test(tcase, finds_the_end_of_chunks, 0, COUNT(chunked));
+    tcase_add_loop_test(tcase, reads_requests, 0, ARRAY_LENGTH(requests));
+    tcase_add_loop_test(tcase, finds_the_end_of_chunks, 0, ARRAY_LENGTH(chunked));
     tcase_add_test(tcase, decodes_chunks_and_trailers);
-    tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
+    tcase_add_loop_test(tcase, reads_responses, 0, ARRAY_LENGTH(responses));
     tcase_add_test(tcase, rejects_endless_heads);
     tcase_add_test(tcase, forwards_requests);
-    tcase_add_loop_test(tcase, trusts_valid_forwarded_fields, 0,
-                        sizeof(proxied) / sizeof(proxied[0]));
+    tcase_add_loop_test(tcase, trusts_valid_forwarded_fields, 0, ARRAY_LENGTH(proxied));
     tcase_add_test(tcase, forwards_upgrades);
     tcase_add_test(tcase, does_not_forward_http2_upgrades);
     tcase_add_test(tcase, redirects_to_https);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "http1/proxy_protocol.h"
 
 #define V2          "\r\n\r\n\0\r\nQUIT\n"
@@ -63,7 +64,7 @@ int main(void)
 {
     Suite *suite = suite_create("format/http1/proxy_protocol");
     TCase *tcase = tcase_create("proxy_protocol");
-    tcase_add_loop_test(tcase, parses_headers, 0, sizeof(headers) / sizeof(headers[0]));
+    tcase_add_loop_test(tcase, parses_headers, 0, ARRAY_LENGTH(headers));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 
@@ -201,8 +202,8 @@ int main(void)
 {
     Suite *suite = suite_create("format/http1/response");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, test_valid_responses, 0, sizeof(good) / sizeof(good[0]));
-    tcase_add_loop_test(tcase, test_invalid_responses, 0, sizeof(garbage) / sizeof(garbage[0]));
+    tcase_add_loop_test(tcase, test_valid_responses, 0, ARRAY_LENGTH(good));
+    tcase_add_loop_test(tcase, test_invalid_responses, 0, ARRAY_LENGTH(garbage));
     tcase_add_test(tcase, test_unterminated_head);
     tcase_add_test(tcase, test_too_many_headers);
     tcase_add_loop_test(tcase, test_collected_body_is_limited, 0, 4);

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "base/address_scope.h"
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#include "base/array.h"
 
 static const struct {
     const char *text;
@@ -125,10 +124,11 @@ int main(void)
 {
     Suite *suite = suite_create("format/http1/url");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, urls_are_parsed, 0, COUNT(good));
-    tcase_add_loop_test(tcase, invalid_urls_are_rejected, 0, COUNT(bad));
-    tcase_add_loop_test(tcase, references_are_resolved, 0, COUNT(references));
-    tcase_add_loop_test(tcase, loopback_and_link_local_addresses_are_recognized, 0, COUNT(scopes));
+    tcase_add_loop_test(tcase, urls_are_parsed, 0, ARRAY_LENGTH(good));
+    tcase_add_loop_test(tcase, invalid_urls_are_rejected, 0, ARRAY_LENGTH(bad));
+    tcase_add_loop_test(tcase, references_are_resolved, 0, ARRAY_LENGTH(references));
+    tcase_add_loop_test(tcase, loopback_and_link_local_addresses_are_recognized, 0,
+                        ARRAY_LENGTH(scopes));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

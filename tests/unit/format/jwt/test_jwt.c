@@ -4,13 +4,12 @@
 #include <openssl/rsa.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "jwt/jwt.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 /* From PyJWT. Both tokens have the claims {"sub": "ann"}. */
 static const char foreign_keys[] =
@@ -217,8 +216,9 @@ int main(void)
     tcase_set_timeout(tcase, 60); /* The time to find an RSA key varies widely. */
     tcase_add_loop_test(tcase, tokens_of_another_library_verify_until_a_character_changes, 0, 2);
     tcase_add_test(tcase, a_token_verifies_with_the_published_keys);
-    tcase_add_loop_test(tcase, the_token_does_not_choose_how_it_is_verified, 0, COUNT(crafted));
-    tcase_add_loop_test(tcase, an_unusable_key_is_skipped, 0, COUNT(spoiled));
+    tcase_add_loop_test(tcase, the_token_does_not_choose_how_it_is_verified, 0,
+                        ARRAY_LENGTH(crafted));
+    tcase_add_loop_test(tcase, an_unusable_key_is_skipped, 0, ARRAY_LENGTH(spoiled));
     tcase_add_test(tcase, keys_and_tokens_are_limited);
     tcase_add_test(tcase, the_issuer_is_guessed_without_parsing);
     suite_add_tcase(suite, tcase);

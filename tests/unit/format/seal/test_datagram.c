@@ -1,6 +1,7 @@
 /* Tests the sealing and authentication of datagrams. */
 #include "seal/datagram.h"
 
+#include "base/array.h"
 #include "key_ring.h"
 #include "seal_fixture.h"
 
@@ -76,7 +77,7 @@ START_TEST(sizes_from_zero_to_the_limit)
     uint8_t payload[SEAL_DATAGRAM_PAYLOAD_BYTES_MAX];
     memset(payload, 0x5a, sizeof(payload));
     static const size_t sizes[] = {0, 1, 15, 16, 17, 64, 1199, 1200};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
         struct packet packet = {.size_bytes = 0};
         packet.size_bytes = seal_datagram_seal(&cluster, &alice, alices, bob.id,
                                                (struct bytes){payload, sizes[i]}, packet.data);
@@ -136,7 +137,7 @@ START_TEST(invalid_headers_are_rejected_with_a_reason)
         {1, 9, SEAL_UNKNOWN_KEY},    {2, 1, SEAL_BAD_FLAGS},   {2, 0x80, SEAL_BAD_FLAGS},
         {2, 0, SEAL_UNKNOWN_SENDER}, {3, 1, SEAL_FORGED},      {26, 77, SEAL_FORGED},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct packet packet = from_alice(bob.id, "ping");
         packet.data[cases[i].offset] = cases[i].value;
         ck_assert_msg(bob_opens(&packet) == cases[i].verdict, "case %zu", i);

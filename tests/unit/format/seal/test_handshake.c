@@ -1,4 +1,5 @@
 /* Tests the handshake that opens a sealed stream. */
+#include "base/array.h"
 #include "handshake_fixture.h"
 #include "key_ring.h"
 
@@ -12,7 +13,7 @@ static void setup(void)
 START_TEST(both_ends_authenticate_each_other)
 {
     static const size_t pieces[] = {0, 1, 7, 60, 100};
-    for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(pieces); i++) {
         pair_init(&pair);
         pair.piece_bytes = pieces[i];
         pair.purpose = i == 1 ? SEAL_PURPOSE_HTTP : SEAL_PURPOSE_GOSSIP;

@@ -1,4 +1,5 @@
 /* Tests the replay window for datagrams. */
+#include "base/array.h"
 #include "base/prng.h"
 #include "seal/datagram.h"
 #include "seal_fixture.h"
@@ -47,7 +48,7 @@ START_TEST(each_counter_is_accepted_once)
         {UINT64_MAX, SEAL_REPLAYED},
         {UINT64_MAX - 1, SEAL_OK},
     };
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++)
         ck_assert_msg(seal_replay_check(replay, SENDER, 9, steps[i].counter) == steps[i].verdict,
                       "step %zu", i);
 }

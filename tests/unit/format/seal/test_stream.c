@@ -1,6 +1,7 @@
 /* Tests the framing and authentication of sealed streams. */
 #include "seal/stream.h"
 
+#include "base/array.h"
 #include "handshake_fixture.h"
 
 static struct pair pair;
@@ -31,7 +32,7 @@ START_TEST(chunks_arrive_in_both_directions)
     memset(large, 0xa5, sizeof(large));
     static const size_t sizes[] = {0, 1, 1000, SEAL_CHUNK_PLAIN_BYTES_MAX};
     for (int from = 0; from < 2; from++) {
-        for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
             enum seal_chunk sent = (enum seal_chunk)(i % 3);
             size_t frame_bytes =
                 seal_stream_seal(&streams[from], sent, (struct bytes){large, sizes[i]}, frame);

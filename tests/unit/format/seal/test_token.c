@@ -1,4 +1,5 @@
 /* Tests the formats of join tokens and key files. */
+#include "base/array.h"
 #include "base/text.h"
 #include "key_ring.h"
 #include "seal_fixture.h"
@@ -77,7 +78,7 @@ START_TEST(bad_tokens_are_explained)
         {"shoal2.AUBA EBA", "character at position 12", ERROR_INVALID},
         {"shoal1.AUBAQEBA", "version 1", ERROR_UNSUPPORTED},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct seal_cluster parsed;
         struct error error = ERROR_INIT;
         ck_assert_int_eq(seal_token_parse(cases[i].text, &parsed, &error), -1);

@@ -1,4 +1,5 @@
 /* Checks the implementation against proto/envelope.vectors. */
+#include "base/array.h"
 #include "handshake_fixture.h"
 #include "seal/datagram.h"
 
@@ -14,7 +15,7 @@ static struct bytes vector(const char *name)
     bool found = false;
     FILE *file = fopen(VECTORS_PATH, "re");
     ck_assert_ptr_nonnull(file);
-    ck_assert_uint_lt(values_count, sizeof(values) / sizeof(values[0]));
+    ck_assert_uint_lt(values_count, ARRAY_LENGTH(values));
     uint8_t *value = values[values_count++];
     while (!found && fgets(line, sizeof(line), file) != NULL) {
         size_t name_bytes = strlen(name);

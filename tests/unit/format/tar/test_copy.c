@@ -11,6 +11,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "dirtree/dirtree.h"
 #include "header.h"
 #include "tar/tarball.h"
@@ -220,7 +221,7 @@ START_TEST(no_entry_escapes_the_destination)
     add(writer, TAR_LINK, "tree/up", "..");
     add(writer, TAR_LINK, "tree/sub/up", "..");
     add(writer, TAR_LINK, "tree/chain", "sub/up/..");
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         add(writer, TAR_FILE, names[i], "evil");
     add(writer, TAR_FILE, "tree/good", "good");
     ck_assert_int_eq(tar_writer_finish(writer, &error), 0);

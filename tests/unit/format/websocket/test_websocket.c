@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "websocket/websocket.h"
 
 START_TEST(computes_the_rfc_accept_key)
@@ -47,7 +48,7 @@ START_TEST(reads_what_it_writes)
     static const uint8_t mask[4] = {1, 200, 3, 77};
     static const size_t sizes[] = {0, 1, 125, 126, 65535, 65536, 100000};
     for (int client = 0; client < 2; client++)
-        for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
             struct websocket_reader *reader = calloc(1, sizeof(*reader));
             struct buf out = BUF_INIT, text = BUF_INIT, wanted = BUF_INIT;
             reader->from_client = client != 0;
@@ -97,7 +98,7 @@ START_TEST(rejects_what_the_rfc_forbids)
         {false, {0x09, 1, 'a', 0}},   /* A fragmented ping. */
         {false, {0x89, 126, 0, 126}}, /* An oversized ping. */
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct websocket_reader reader = {.from_client = cases[i].from_client};
         struct buf text = BUF_INIT;
         struct buf frame = BUF_INIT;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "types.h"
 
 static struct wire_arena arena;
@@ -127,7 +128,7 @@ START_TEST(unknown_fields_are_checked)
         {"\xa1x\xc3", 3, WIRE_BAD_TYPE},
         {"\x02\xc1", 2, WIRE_BAD_TYPE},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct wire_nack nack = {.unknown = {(const uint8_t *)cases[i].pairs, cases[i].size_bytes}};
         ck_assert_msg(wire_nack_validate(&nack) == cases[i].verdict, "case %zu: %s", i,
                       wire_verdict_name(wire_nack_validate(&nack)));
@@ -169,7 +170,7 @@ START_TEST(numbers_take_their_shortest_form)
         {"\xd3\xff\xff\xff\xff\x7f\xff\xff\xff", 9, INT64_C(-2147483649), WIRE_OK},
         {"\xd3\x80\x00\x00\x00\x00\x00\x00\x00", 9, INT64_MIN, WIRE_OK},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct wire_container_status status = {0};
         struct buf again = BUF_INIT;
 
@@ -219,7 +220,7 @@ START_TEST(lengths_take_their_shortest_form)
         {"summaries", "\xdf\x00\x00\xff\xff", 5, WIRE_NOT_CANONICAL},
         {"summaries", "\xdf\x00\x01\x00\x00", 5, WIRE_TRUNCATED},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct type *type = type_by_name(cases[i].type);
         struct bytes in = {(const uint8_t *)cases[i].bytes, cases[i].size_bytes};
         struct wire_message message;
@@ -251,7 +252,7 @@ START_TEST(text_is_strict_utf8)
         {"\xe2\x82", WIRE_BAD_UTF8},
         {"\xc3(", WIRE_BAD_UTF8},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct wire_label pair = {.name = text(cases[i].bytes)};
         ck_assert_msg(wire_label_validate(&pair) == cases[i].verdict, "case %zu", i);
     }

@@ -3,10 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "routing/routes.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 static struct cidr range_of(const char *text)
 {
@@ -163,9 +162,9 @@ START_TEST(no_spelling_evades_the_rules_of_a_path)
         {.path = "/caf%C3%A9", .access = &policy, .folded_path = "/caf\xc3\xa9"},
     };
     struct buf space = BUF_INIT;
-    for (int i = 0; i < COUNT(routes); i++)
+    for (int i = 0; i < (int)ARRAY_LENGTH(routes); i++)
         routes[i].host = routes[i].owner = "";
-    size_t count = routes_sort(routes, COUNT(routes));
+    size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
     const struct bytes host = bytes_of_string("a.example");
     const struct bytes target = routes_normalize(bytes_of_string(targets[_i].target), &space);
     const struct route *matched = routes_find(routes, count, host, target, NULL);
@@ -180,10 +179,10 @@ int main(void)
     Suite *suite = suite_create("ingress/routing/access");
     TCase *tcase = tcase_create("access");
     tcase_add_test(tcase, address_families_are_separate);
-    tcase_add_loop_test(tcase, only_trusted_proxies_name_the_client, 0, COUNT(hops));
+    tcase_add_loop_test(tcase, only_trusted_proxies_name_the_client, 0, ARRAY_LENGTH(hops));
     tcase_add_test(tcase, a_rate_has_a_burst);
     tcase_add_test(tcase, a_flood_of_addresses_is_bounded_and_spares_open_requests);
-    tcase_add_loop_test(tcase, no_spelling_evades_the_rules_of_a_path, 0, COUNT(targets));
+    tcase_add_loop_test(tcase, no_spelling_evades_the_rules_of_a_path, 0, ARRAY_LENGTH(targets));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "routing/budget.h"
 
 #define CONNECTIONS_COUNT 4
@@ -55,7 +56,7 @@ int main(void)
 {
     Suite *suite = suite_create("ingress/routing/budget");
     TCase *tcase = tcase_create("budget");
-    tcase_add_loop_test(tcase, chooses_connections_to_close, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, chooses_connections_to_close, 0, ARRAY_LENGTH(cases));
     tcase_add_test(tcase, authenticated_connections_are_closed_last);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -4,13 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "routing/balance.h"
 #include "routing/canary.h"
 #include "routing/forward_auth.h"
 #include "routing/routes.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 static struct bytes bytes_of(const char *text)
 {
@@ -62,7 +61,7 @@ START_TEST(finds_routes)
         /* A canary without a main route. */
         {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, .canary = NULL},
     };
-    size_t count = routes_sort(routes, sizeof(routes) / sizeof(routes[0]));
+    size_t count = routes_sort(routes, ARRAY_LENGTH(routes));
     const struct route *route =
         routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target), NULL);
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, wanted[_i].order);
@@ -118,7 +117,7 @@ START_TEST(conditions_have_the_precedence_of_the_gateway_api)
     TEXT_FORMAT(text, "%s\r\nHost: %s\r\n\r\n", conditional[_i].request, conditional[_i].host);
     ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     const struct route *route =
-        routes_find(routes, routes_sort(routes, COUNT(routes)), head.host, head.target,
+        routes_find(routes, routes_sort(routes, (int)ARRAY_LENGTH(routes)), head.host, head.target,
                     &(struct route_request){&head, conditional[_i].secure, 0});
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, conditional[_i].order);
 }
@@ -137,8 +136,8 @@ START_TEST(a_guest_gets_only_the_host_that_is_shared)
         {"*.a.io", "/", false, 4, NULL, "me", .is_guest = true},
         {"", "/", false, 5, NULL, "me", .is_guest = true},
     };
-    const size_t count = routes_sort(routes, COUNT(routes));
-    for (int i = 0; i < COUNT(requests); i++) {
+    const size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    for (int i = 0; i < (int)ARRAY_LENGTH(requests); i++) {
         const struct route *route =
             routes_find(routes, count, bytes_of(requests[i].host), bytes_of("/"), NULL);
         ck_assert_int_eq(route != NULL ? (int)route->order : -1, requests[i].order);
@@ -162,7 +161,7 @@ START_TEST(an_address_with_routes_has_no_others)
     struct route routes[] = {{"", "/", false, 9, NULL, "me", .ip = 9},
                              {"a.io", "/", false, 0, NULL, "me", .ip = 0},
                              {"a.io", "/", false, 5, NULL, "me", .ip = 5}};
-    const size_t sorted_count = routes_sort(routes, COUNT(routes));
+    const size_t sorted_count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
     for (uint32_t ip = 0; ip <= 10; ip++) {
         size_t count = sorted_count;
         const struct route *own = routes_at(routes, &count, ip);
@@ -191,8 +190,8 @@ START_TEST(routes_share_requests_by_weight)
                              {"", "/", .owner = "me", .weight = 1},
                              {"", "/", .owner = "me", .weight = 6},
                              {"", "/", .owner = "me", .weight = 1, .weight_total = 1}};
-    const size_t count = routes_sort(routes, COUNT(routes));
-    size_t drawn[COUNT(routes)] = {0};
+    const size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    size_t drawn[(int)ARRAY_LENGTH(routes)] = {0};
     for (uint64_t draw = 0; draw < 100; draw++)
         drawn[routes_draw(routes, count, routes, draw)->position]++;
     ck_assert(drawn[0] == 30 && drawn[1] == 10 && drawn[2] == 60);
@@ -239,8 +238,8 @@ START_TEST(attaches_canaries_to_routes)
         {"c.example", "/", false, 9, NULL, "me", NULL, .canary = NULL},
     };
     static const uint64_t orders[] = {6, 5, 7, 9}, canaries[] = {0, 2, 0, 8};
-    ck_assert_uint_eq(routes_sort(routes, COUNT(routes)), COUNT(orders));
-    for (size_t i = 0; i < COUNT(orders); i++) {
+    ck_assert_uint_eq(routes_sort(routes, (int)ARRAY_LENGTH(routes)), (int)ARRAY_LENGTH(orders));
+    for (size_t i = 0; i < (int)ARRAY_LENGTH(orders); i++) {
         const struct route *canary = routes[i].canary;
         ck_assert_uint_eq(routes[i].order, orders[i]);
         ck_assert_uint_eq(canary != NULL ? canary->order : 0, canaries[i]);
@@ -358,18 +357,18 @@ int main(void)
 {
     Suite *suite = suite_create("ingress/routing");
     TCase *tcase = tcase_create("routing");
-    tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
+    tcase_add_loop_test(tcase, finds_routes, 0, ARRAY_LENGTH(wanted));
     tcase_add_loop_test(tcase, conditions_have_the_precedence_of_the_gateway_api, 0,
-                        COUNT(conditional));
+                        ARRAY_LENGTH(conditional));
     tcase_add_test(tcase, a_guest_gets_only_the_host_that_is_shared);
     tcase_add_test(tcase, a_guest_cannot_authenticate_the_clients_of_its_host);
     tcase_add_test(tcase, an_address_with_routes_has_no_others);
     tcase_add_test(tcase, the_work_for_a_request_is_bounded);
     tcase_add_test(tcase, routes_share_requests_by_weight);
-    tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));
-    tcase_add_loop_test(tcase, rewrites_paths, 0, COUNT(rewrites));
+    tcase_add_loop_test(tcase, normalizes_paths, 0, ARRAY_LENGTH(spellings));
+    tcase_add_loop_test(tcase, rewrites_paths, 0, ARRAY_LENGTH(rewrites));
     tcase_add_test(tcase, attaches_canaries_to_routes);
-    tcase_add_loop_test(tcase, chooses_a_version, 0, COUNT(canary_cases));
+    tcase_add_loop_test(tcase, chooses_a_version, 0, ARRAY_LENGTH(canary_cases));
     tcase_add_test(tcase, keeps_users_on_their_version);
     tcase_add_test(tcase, chooses_the_least_busy_pod);
     suite_add_tcase(suite, tcase);

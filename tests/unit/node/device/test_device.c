@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "device/device.h"
 #include "device/gpu_labels.h"
@@ -19,7 +20,6 @@
 
 #define GPU_3B       "/proc/driver/nvidia/gpus/0000:3b:00.0/information"
 #define GPU_0A       "/proc/driver/nvidia/gpus/0000:0a:00.0/information"
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 static char root[64];
 static struct device_table table;
@@ -644,25 +644,25 @@ int main(void)
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, no_devices);
     tcase_add_test(cases, nvidia_gpus_are_found);
-    tcase_add_loop_test(cases, a_gpu_stays_held_under_another_name, 0, COUNT(renames));
-    tcase_add_loop_test(cases, a_gpu_that_cannot_work_is_unavailable, 0, COUNT(faults));
+    tcase_add_loop_test(cases, a_gpu_stays_held_under_another_name, 0, ARRAY_LENGTH(renames));
+    tcase_add_loop_test(cases, a_gpu_that_cannot_work_is_unavailable, 0, ARRAY_LENGTH(faults));
     tcase_add_test(cases, a_gpu_that_returns_is_offered_again);
     tcase_add_test(cases, a_gpu_keeps_its_state_while_nvidia_smi_fails);
-    tcase_add_loop_test(cases, labels_describe_the_first_model, 0, COUNT(relabelings));
+    tcase_add_loop_test(cases, labels_describe_the_first_model, 0, ARRAY_LENGTH(relabelings));
     tcase_add_test(cases, the_memory_module_is_loaded);
     tcase_add_test(cases, a_gpu_without_a_driver_is_reported);
-    tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, COUNT(namings));
+    tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, ARRAY_LENGTH(namings));
     tcase_add_test(cases, slices_share_their_gpu_file);
     tcase_add_test(cases, cdi_edits_are_read);
     tcase_add_loop_test(cases, a_plugin_offers_nothing_that_an_earlier_holder_may_have, 0, 2);
     tcase_add_test(cases, a_device_overlaps_its_shares);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
-                        (int)(sizeof(bad_files) / sizeof(bad_files[0])));
+                        (int)ARRAY_LENGTH(bad_files));
     tcase_add_test(cases, a_fifo_does_not_block_the_scan);
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
     tcase_add_test(cases, exceeded_limits_are_reported);
     tcase_add_loop_test(cases, shares_come_from_the_least_used_device, 0,
-                        (int)(sizeof(choices) / sizeof(choices[0])));
+                        (int)ARRAY_LENGTH(choices));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

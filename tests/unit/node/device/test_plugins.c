@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "device/plugins.h"
@@ -279,8 +280,7 @@ int main(void)
     TCase *tcase = tcase_create("plugins");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
-    tcase_add_loop_test(tcase, bad_registrations_are_rejected, 0,
-                        sizeof(bad_registrations) / sizeof(bad_registrations[0]));
+    tcase_add_loop_test(tcase, bad_registrations_are_rejected, 0, ARRAY_LENGTH(bad_registrations));
     tcase_add_test(tcase, only_healthy_devices_are_offered_and_each_once);
     tcase_add_loop_test(tcase, an_allocation_becomes_edits, 0, 2);
     tcase_add_test(tcase, the_devices_of_nvidia_follow_the_other_sources);

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "dirtree/delta.h"
 #include "dirtree/dirtree.h"
@@ -362,7 +363,7 @@ int main(void)
     tcase_add_loop_test(tcase, changes_during_a_live_delta_are_repaired_by_the_next, 0,
                         seeds_count);
     tcase_add_loop_test(tcase, a_tree_can_change_during_a_live_scan, 0, seeds_count / 2);
-    tcase_add_loop_test(tcase, only_changed_blocks_are_sent, 0, sizeof(costs) / sizeof(costs[0]));
+    tcase_add_loop_test(tcase, only_changed_blocks_are_sent, 0, ARRAY_LENGTH(costs));
     tcase_add_test(tcase, a_deep_and_wide_tree_is_updated);
     tcase_add_test(tcase, unchanged_files_are_not_read_again);
     tcase_add_loop_test(tcase, a_store_to_a_mapping_is_noticed, 0, 2);

@@ -14,6 +14,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
@@ -170,7 +171,7 @@ START_TEST(everything_is_preserved)
     ck_assert_int_eq(utimensat(from_fd, "program", times, 0), 0);
 
     finish();
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         check_same(names[i]);
     check_text("dir/deep/file", 0, "text");
     check_text("dir/again", 0, "names");
@@ -184,7 +185,7 @@ START_TEST(everything_is_preserved)
     /* Otherwise, only root could remove them. */
     ck_assert(fchmod(closed_fd, 0700) == 0 && fchmodat(to_fd, "dir/closed", 0700, 0) == 0);
     const int fds[] = {dir_fd, deep_fd, closed_fd, copied_fd};
-    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(fds); i++)
         ck_assert_int_eq(close(fds[i]), 0);
 }
 END_TEST

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
 #include "privileges.h"
@@ -175,8 +176,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, everything_is_transferred);
-    tcase_add_loop_test(tcase, the_digest_notices_a_change, 0,
-                        sizeof(changes) / sizeof(changes[0]));
+    tcase_add_loop_test(tcase, the_digest_notices_a_change, 0, ARRAY_LENGTH(changes));
     tcase_add_test(tcase, a_damaged_stream_touches_nothing_outside);
     tcase_add_test(tcase, the_disk_is_not_filled);
     suite_add_tcase(suite, tcase);

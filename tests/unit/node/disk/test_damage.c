@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <lmdb.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "disk/salvage.h"
@@ -72,7 +73,7 @@ START_TEST(a_truncated_file)
     make_state();
     size_t size_bytes = state_bytes();
     static const size_t kept_percent[] = {90, 50, 10, 3, 0};
-    for (size_t i = 0; i < sizeof(kept_percent) / sizeof(kept_percent[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(kept_percent); i++) {
         ck_assert_int_eq(
             truncate(fixture_path("state.mdb"), (off_t)(size_bytes * kept_percent[i] / 100)), 0);
         must_be_corrupt("a cut file");
@@ -86,7 +87,7 @@ START_TEST(a_file_of_another_format)
 {
     disk_close(fixture_open());
     static const size_t sizes[] = {1, 100, 4096, 100000};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
         FILE *file = fopen(fixture_path("state.mdb"), "we");
         for (size_t j = 0; j < sizes[i]; j++)
             fputc((int)(j * 7 + i), file);

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -186,12 +187,11 @@ int main(void)
     TCase *tcase = tcase_create("grpc");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
-    tcase_add_loop_test(tcase, messages_up_to_the_limit_arrive_unchanged, 0,
-                        sizeof(sizes) / sizeof(sizes[0]));
+    tcase_add_loop_test(tcase, messages_up_to_the_limit_arrive_unchanged, 0, ARRAY_LENGTH(sizes));
     tcase_add_test(tcase, an_error_reaches_the_client);
     tcase_add_test(tcase, a_call_without_a_server_fails_later);
     tcase_add_loop_test(tcase, streams_are_read_and_bad_servers_are_reported, 0,
-                        sizeof(servers) / sizeof(servers[0]));
+                        ARRAY_LENGTH(servers));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,8 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
+
 #define SETTINGS                                                                                   \
     "\x00\x00\x18\x04\x00\x00\x00\x00\x00\x00\x04\x00\x3f\xff\xff\x00\x05\x00\x3f\xff\xff\x00\x06" \
     "\x00\x00\x20\x00\xfe\x03\x00\x00\x00\x01\x00\x00\x04\x08\x00\x00\x00\x00\x00\x00\x3f\x00\x00" \
@@ -86,8 +88,7 @@ int main(void)
 {
     Suite *suite = suite_create("node/grpc/health");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, responses_parse_in_any_fragmentation, 0,
-                        sizeof(responses) / sizeof(responses[0]));
+    tcase_add_loop_test(tcase, responses_parse_in_any_fragmentation, 0, ARRAY_LENGTH(responses));
     tcase_add_test(tcase, the_request_names_the_service);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -2,9 +2,8 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "proxy.h"
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
 static const char *const *variables; /* Names and values, terminated by NULL. */
 
@@ -99,7 +98,7 @@ int main(void)
 {
     Suite *suite = suite_create("node/http/proxy");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, no_proxy_exempts_hosts, 0, COUNT(exemptions));
+    tcase_add_loop_test(tcase, no_proxy_exempts_hosts, 0, ARRAY_LENGTH(exemptions));
     tcase_add_test(tcase, the_scheme_selects_the_variable);
     tcase_add_test(tcase, a_password_is_decoded_and_never_shown);
     suite_add_tcase(suite, tcase);

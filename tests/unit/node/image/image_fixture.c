@@ -1,5 +1,6 @@
 #include "image_fixture.h"
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
@@ -122,7 +123,7 @@ struct buf packed(const struct buf *data, enum pack pack)
 void parcel_add(struct parcel *parcel, const char *name, const void *data, size_t size_bytes)
 {
     parcel_drop(parcel, name);
-    ck_assert_uint_lt(parcel->count, COUNT(parcel->items));
+    ck_assert_uint_lt(parcel->count, ARRAY_LENGTH(parcel->items));
     parcel->items[parcel->count].name = mem_strdup(name);
     parcel->items[parcel->count].data = BUF_INIT;
     parcel->items[parcel->count].link = NULL;
@@ -307,7 +308,7 @@ const char *fixture_path(const char *format, ...)
 {
     static char paths[4][512];
     static unsigned int turn;
-    char *path = paths[turn++ % COUNT(paths)];
+    char *path = paths[turn++ % ARRAY_LENGTH(paths)];
     char tail[256];
     va_list arguments;
     va_start(arguments, format);

@@ -11,14 +11,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
 #include "image/store.h"
 #include "string_list.h"
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* A tar entry. `type` is 'f' (file), 'd' (directory), 'l' (symbolic link), 'h' (hard link), 'c' or
  * 'b' (device), or 'p' (FIFO). `text` is the contents or the link target. A mode of 0 means 0644 or
@@ -43,7 +42,8 @@ struct entry {
 /* Returns a tar archive of `count` entries. Release with buf_fini(). */
 struct buf make_tar(const struct entry *entries, size_t count);
 #define MAKE_TAR(...)                                                                              \
-    make_tar((const struct entry[]){__VA_ARGS__}, COUNT(((const struct entry[]){__VA_ARGS__})))
+    make_tar((const struct entry[]){__VA_ARGS__},                                                  \
+             ARRAY_LENGTH(((const struct entry[]){__VA_ARGS__})))
 
 enum pack { PACK_PLAIN, PACK_GZIP, PACK_ZSTD };
 struct buf packed(const struct buf *data, enum pack pack);

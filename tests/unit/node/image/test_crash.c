@@ -11,6 +11,7 @@
 
 #include <linux/ptrace.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image_fixture.h"
 
@@ -67,7 +68,7 @@ static bool changes_something(uint64_t number)
         SYS_rename,    SYS_mkdir,
 #endif
     };
-    for (size_t i = 0; i < COUNT(numbers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(numbers); i++)
         if ((uint64_t)numbers[i] == number)
             return true;
     return false;

@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "base/array.h"
 #include "format/decompress.h"
 #include "image_fixture.h"
 #include "os/file.h"
@@ -216,7 +217,7 @@ START_TEST(unsupported_compressions_are_named)
                   "xz"},
                  {"BZh91A", "bzip2"},
                  {"\x04\x22\x4d\x18zz", "lz4"}};
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf data = BUF_INIT;
         struct buf out = BUF_INIT;
         buf_append(&data, cases[i].magic, 6);

@@ -2,6 +2,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image_fixture.h"
 
@@ -89,7 +90,7 @@ START_TEST(non_archives_are_reported)
          ERROR_UNSUPPORTED, "xz"},
     };
     struct image_store *store = fixture_store();
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf data = BUF_INIT;
         buf_append_text(&data, cases[i].text);
         expect_rejected(store, &data, cases[i].code, cases[i].says);
@@ -183,7 +184,7 @@ START_TEST(wrong_digests_and_missing_blobs_are_reported)
         {"manifest.json", "[\"web:1\"]", "[3]", true, ERROR_CORRUPT, "not a list of strings"},
     };
     struct image_store *store = fixture_store();
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf tar = altered(cases[i].which, cases[i].from, cases[i].to, cases[i].docker);
         expect_rejected(store, &tar, cases[i].code, cases[i].says);
         buf_fini(&tar);
@@ -212,7 +213,7 @@ START_TEST(wrong_documents_with_right_digests_are_rejected)
          "not valid JSON"},
     };
     struct image_store *store = fixture_store();
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct parcel parcel = {.count = 0};
         struct recipe recipe = cases[i].recipe;
         recipe.layers = &layer;
@@ -304,7 +305,7 @@ START_TEST(hostile_names_in_the_outer_archive_are_not_paths)
 {
     struct image_store *store = fixture_store();
     static const char *const names[] = {"../evil", "/etc/evil", "a/../../evil"};
-    for (size_t i = 0; i < COUNT(names); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         struct parcel parcel = {.count = 0};
         struct recipe recipe = usual();
         (void)oci_layout(&parcel, &recipe);
@@ -391,7 +392,7 @@ START_TEST(archive_limits_are_enforced)
     struct image_load_result result;
     (void)oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_load_options options = {.limits = cases[i].limits};
         expect_error(load_bytes(store, &tar, &options, &result), ERROR_LIMIT, cases[i].says);
         expect_objects(0, 0);

@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "image_fixture.h"
 #include "layer/layer.h"
 #include "os/file.h"
@@ -360,7 +361,7 @@ START_TEST(hostile_entries_are_rejected_or_contained)
     (void)fclose(victim);
     ck_assert_int_eq(mkdir(fixture_path("subdir"), 0755), 0);
     ck_assert_int_eq(link(fixture_path("victim"), fixture_path("subdir/inner")), 0);
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         size_t count = 0;
         while (count < 4 && cases[i].entries[count].path != NULL)
             count++;

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "image/namespace.h"
 #include "image/sharing.h"
@@ -139,7 +140,7 @@ START_TEST(docker_links_between_equal_layers_are_followed)
     image_free(image);
     image_store_close(store);
     parcel_fini(&parcel);
-    for (size_t i = 0; i < COUNT(same); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(same); i++)
         buf_fini(&same[i]);
 }
 END_TEST
@@ -343,7 +344,7 @@ START_TEST(names_come_from_the_archive_or_the_option)
         {NULL, NULL, "web", "docker.io/library/web:latest"},
         {"a/b:1", NULL, "web", "docker.io/a/b:1"}, /* A complete name in the archive is kept. */
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_store *store = fixture_store();
         struct parcel parcel = {.count = 0};
         struct recipe recipe = usual();
@@ -559,7 +560,7 @@ START_TEST(a_root_opaque_layer_hides_all_below)
     image_free(image);
     image_store_close(store);
     parcel_fini(&parcel);
-    for (size_t i = 0; i < COUNT(three); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(three); i++)
         buf_fini(&three[i]);
 }
 END_TEST

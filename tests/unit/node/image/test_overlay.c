@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image_fixture.h"
 
@@ -77,7 +78,7 @@ START_TEST(the_merged_view_matches_the_image)
     image_free(image);
     image_store_close(store);
     parcel_fini(&parcel);
-    for (size_t i = 0; i < COUNT(layers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++)
         buf_fini(&layers[i]);
 }
 END_TEST
@@ -132,7 +133,7 @@ START_TEST(directories_inherit_attributes_from_lower_layers)
     image_free(image);
     image_store_close(store);
     parcel_fini(&parcel);
-    for (size_t i = 0; i < COUNT(layers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++)
         buf_fini(&layers[i]);
 }
 END_TEST
@@ -143,24 +144,25 @@ START_TEST(sixty_layers_fit_into_a_mount)
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     struct buf layers[56];
     struct parcel parcel = {.count = 0};
-    for (size_t i = 0; i < COUNT(layers); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++) {
         char name[16];
         TEXT_FORMAT(name, "f%zu", i);
         layers[i] = MAKE_TAR(FILE_OF(name, name));
     }
     struct image_store *store = fixture_store();
-    struct recipe recipe = {.layers = layers, .layers_count = COUNT(layers), .ref_name = "deep:1"};
+    struct recipe recipe = {
+        .layers = layers, .layers_count = ARRAY_LENGTH(layers), .ref_name = "deep:1"};
     (void)oci_layout(&parcel, &recipe);
     must_load(store, parcel_tar(&parcel));
     struct image *image = must_find(store, "deep:1");
     mount_image(image);
-    ck_assert_int_eq(count_entries(fixture_path("root")), (int)COUNT(layers));
+    ck_assert_int_eq(count_entries(fixture_path("root")), (int)ARRAY_LENGTH(layers));
     ck_assert_int_eq(umount2(fixture_path("root"), 0), 0);
     ck_assert_int_eq(umount2(fixture_path("rw"), 0), 0);
     image_free(image);
     image_store_close(store);
     parcel_fini(&parcel);
-    for (size_t i = 0; i < COUNT(layers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++)
         buf_fini(&layers[i]);
 }
 END_TEST

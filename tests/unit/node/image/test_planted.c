@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "image/source.h"
 #include "image_fixture.h"
@@ -207,9 +208,10 @@ int main(void)
 {
     TCase *cases = tcase_create("planted");
     tcase_add_loop_test(cases, a_hostile_worker_fails_the_load_and_leaves_nothing, 0,
-                        COUNT(plants));
-    tcase_add_loop_test(cases, a_load_with_a_stuck_worker_can_be_canceled, 0, COUNT(stuck_plants));
+                        ARRAY_LENGTH(plants));
+    tcase_add_loop_test(cases, a_load_with_a_stuck_worker_can_be_canceled, 0,
+                        ARRAY_LENGTH(stuck_plants));
     tcase_add_loop_test(cases, a_pull_with_a_stuck_worker_can_be_canceled, 0,
-                        COUNT(stuck_plants) - 1);
+                        ARRAY_LENGTH(stuck_plants) - 1);
     return fixture_run(cases, "node/image/planted");
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "image/repair.h"
 #include "image_fixture.h"
@@ -123,7 +124,8 @@ static void publish(enum pack pack)
     struct buf layers[] = {MAKE_TAR(FILE_OF("a", text)),
                            MAKE_TAR(FILE_OF("b", text), FILE_OF("a", "upper")),
                            MAKE_TAR(DIRECTORY("etc"), FILE_OF("etc/os", text))};
-    const struct recipe recipe = {.layers = layers, .layers_count = COUNT(layers), .pack = pack};
+    const struct recipe recipe = {
+        .layers = layers, .layers_count = ARRAY_LENGTH(layers), .pack = pack};
     parcel_fini(&registry.parcel);
     registry.parcel = (struct parcel){.count = 0};
     registry.made = oci_add(&registry.parcel, &recipe);
@@ -132,7 +134,7 @@ static void publish(enum pack pack)
     registry.faults_left = 0;
     registry.sent_bytes = 0;
     registry.requests_count = 0;
-    for (size_t i = 0; i < COUNT(layers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++)
         buf_fini(&layers[i]);
     mem_free(text);
 }
@@ -619,22 +621,22 @@ START_TEST(concurrent_pulls_share_downloads)
 {
     struct image_store *store = fixture_store();
     struct puller pullers[6];
-    pthread_t threads[COUNT(pullers)];
+    pthread_t threads[ARRAY_LENGTH(pullers)];
     publish(PACK_GZIP);
-    for (size_t i = 0; i < COUNT(pullers); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(pullers); i++) {
         pullers[i] = (struct puller){.store = store};
         TEXT_FORMAT(pullers[i].name, "web:%zu", i);
         ck_assert_int_eq(pthread_create(&threads[i], NULL, pull_in_thread, &pullers[i]), 0);
     }
     for (int i = 0; i < 20; i++) /* Garbage collection must not disturb the pulls. */
         ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
-    for (size_t i = 0; i < COUNT(pullers); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(pullers); i++) {
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
         ck_assert_msg(pullers[i].result == 0, "%s", pullers[i].error.message);
         image_free(must_find(store, pullers[i].name));
     }
     /* Each layer is requested once. Every puller may request the small configuration. */
-    ck_assert_int_le(registry.requests_count, 3 + (int)COUNT(pullers));
+    ck_assert_int_le(registry.requests_count, 3 + (int)ARRAY_LENGTH(pullers));
     expect_objects(5, 3);
     image_store_close(store);
 }
@@ -896,7 +898,7 @@ int main(void)
     tcase_add_test(cases, a_new_image_is_announced_before_it_is_visible);
     tcase_add_test(cases, an_index_selects_the_local_platform);
     tcase_add_test(cases, an_interrupted_download_resumes);
-    tcase_add_loop_test(cases, a_retry_succeeds_after_corrupt_data, 0, COUNT(lies));
+    tcase_add_loop_test(cases, a_retry_succeeds_after_corrupt_data, 0, ARRAY_LENGTH(lies));
     tcase_add_test(cases, partial_pulls_are_kept_and_can_be_cleaned);
     tcase_add_test(cases, the_layers_of_an_unfinished_pull_are_unpacked_again_after_a_restart);
     tcase_add_test(cases, a_failed_sync_fails_all_unfinished_work_and_keeps_stored_images);
@@ -905,7 +907,7 @@ int main(void)
     tcase_add_test(cases, concurrent_pulls_share_downloads);
     tcase_add_test(cases, a_stalled_download_does_not_delay_a_pull_from_another_origin);
     tcase_add_loop_test(cases, a_download_resumes_only_what_its_origin_has_sent, 0,
-                        COUNT(resumptions));
+                        ARRAY_LENGTH(resumptions));
     tcase_add_test(cases, a_relayed_blob_does_not_count_as_received);
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);

@@ -1,4 +1,5 @@
 /* Tests the parsing and normalization of image references. */
+#include "base/array.h"
 #include "base/text.h"
 #include "image_fixture.h"
 
@@ -29,7 +30,7 @@ START_TEST(names_are_normalized_as_in_docker)
         {"sha256:" HEX, "sha256:" HEX},
         {HEX, "sha256:" HEX},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_reference reference;
         char text[IMAGE_REFERENCE_BYTES_MAX];
         int result = image_reference_parse(cases[i].text, &reference, &fixture_error);
@@ -75,7 +76,7 @@ START_TEST(bad_names_are_explained)
         {"sha256:1234", "64 lowercase"},
         {"nginx\x1b[31m", "\\x1b"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_reference reference;
         expect_error(image_reference_parse(cases[i].text, &reference, &fixture_error),
                      ERROR_INVALID, cases[i].says);

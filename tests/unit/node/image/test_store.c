@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image_fixture.h"
 #include "os/file.h"
@@ -100,7 +101,7 @@ START_TEST(a_damaged_index_is_rejected_and_nothing_deleted)
     image_store_close(store);
     write_text(fixture_path("store/tmp/leftover"), "x");
     char *good = read_text(fixture_path("store/index.json"));
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         if (cases[i].text != NULL)
             write_text(fixture_path("store/index.json"), cases[i].text);
         else
@@ -135,7 +136,7 @@ START_TEST(damaged_contents_are_reported_and_repaired_by_a_reload)
     (void)load_image(store, "web:1");
     image_free(must_find(store, "web:1"));
     static const char *const lost[] = {"", "/fs"};
-    for (size_t i = 0; i < COUNT(lost); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(lost); i++) {
         char layer[128];
         TEXT_FORMAT(layer, "store/layers/%s%s", digest_hex(made.diff_id), lost[i]);
         fixture_remove(layer);
@@ -268,7 +269,7 @@ START_TEST(bad_pins_are_rejected)
                                         "../x", "a b", "a\nb", "\xc3\xa4"};
     struct image_store *store = fixture_store();
     struct made made = load_image(store, "web:1");
-    for (size_t i = 0; i < COUNT(names); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         expect_error(image_store_pin(store, names[i], made.config, &fixture_error), ERROR_INVALID,
                      "pin name");
     char name[200];

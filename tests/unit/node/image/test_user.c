@@ -1,5 +1,6 @@
 /* Tests resolving USER against /etc/passwd and /etc/group in merged layers, including malicious
  * files. */
+#include "base/array.h"
 #include "image_fixture.h"
 #include "layer/rootfs.h"
 
@@ -56,7 +57,7 @@ START_TEST(users_resolve_as_in_docker)
     struct image_store *store = fixture_store();
     struct buf layer = MAKE_TAR(FILE_OF("etc/passwd", passwd), FILE_OF("etc/group", group));
     struct image *image = image_of(store, &layer, 1);
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_user user;
         ck_assert_msg(image_resolve_user(image, cases[i].text, &user, &fixture_error) == 0,
                       "%s: %s", cases[i].text, fixture_error.message);
@@ -89,7 +90,7 @@ START_TEST(bad_users_are_explained)
     struct image_store *store = fixture_store();
     struct buf layer = MAKE_TAR(FILE_OF("etc/passwd", passwd), FILE_OF("etc/group", group));
     struct image *image = image_of(store, &layer, 1);
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct image_user user;
         expect_error(image_resolve_user(image, cases[i].text, &user, &fixture_error), cases[i].code,
                      cases[i].says);
@@ -171,7 +172,7 @@ START_TEST(files_resolve_as_in_overlayfs)
         {{{{'p', "fifo", NULL, 0, 0, 0, 0, NULL, NULL, 0}}}, "/fifo", NULL, "not a regular file"},
     };
     struct image_store *store = fixture_store();
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buf layers[3];
         size_t count = 0;
         while (count < 3 && cases[i].layers[count][0].path != NULL) {
@@ -237,7 +238,7 @@ START_TEST(stop_signals_resolve_as_in_docker)
         {"SIGTERM", 15},    {"sigusr1", 10},  {"alrm", 14},       {"18", 18},    {"SIGRTMIN", 34},
         {"SIGRTMIN+4", 38}, {"rtmax-1", 63},  {"64", 64},         {"", 0},       {"65", 0},
         {"9x", 0},          {"SIGRTMIN+", 0}, {"SIGRTMIN+31", 0}, {"SIGNONE", 0}};
-    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(signals); i++)
         ck_assert_msg(image_stop_signal(signals[i].text) == signals[i].number, "%s",
                       signals[i].text);
 }

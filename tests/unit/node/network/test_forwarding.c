@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "netns.h"
 #include "network/firewall_advice.h"
@@ -167,11 +168,9 @@ int main(void)
     Suite *suite = suite_create("node/network/forwarding");
     TCase *tcase = tcase_create("forwarding");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, only_a_router_forwards_for_other_hosts, 0,
-                        (int)(sizeof(hosts) / sizeof(hosts[0])));
+    tcase_add_loop_test(tcase, only_a_router_forwards_for_other_hosts, 0, (int)ARRAY_LENGTH(hosts));
     tcase_add_test(tcase, an_uplink_keeps_bridging);
-    tcase_add_loop_test(tcase, the_advice_suits_the_firewall, 0,
-                        (int)(sizeof(firewalls) / sizeof(firewalls[0])));
+    tcase_add_loop_test(tcase, the_advice_suits_the_firewall, 0, (int)ARRAY_LENGTH(firewalls));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

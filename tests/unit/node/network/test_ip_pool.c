@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "ip_pool.h"
 #include "network/podnet.h"
@@ -43,7 +44,7 @@ START_TEST(invalid_reservations)
     static const uint32_t offsets[] = {0, 1, 15, 16, 1000, UINT32_MAX};
     struct pool pool;
     pool_init(&pool, 16);
-    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(offsets); i++) {
         ck_assert(!pool_reserve(&pool, offsets[i]));
         pool_release(&pool, offsets[i]);
     }
@@ -139,7 +140,7 @@ int main(void)
     tcase_add_test(tcase, a_freed_address_is_not_reused_immediately);
     tcase_add_test(tcase, invalid_reservations);
     tcase_add_loop_test(tcase, any_order_of_calls, 0, 20);
-    tcase_add_loop_test(tcase, subnets_are_parsed, 0, (int)(sizeof(subnets) / sizeof(subnets[0])));
+    tcase_add_loop_test(tcase, subnets_are_parsed, 0, (int)ARRAY_LENGTH(subnets));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <poll.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "netns.h"
 
@@ -26,7 +27,7 @@ static const struct attack {
     {NULL, "127.0.0.2", NULL, HOST_PORT, true},
     {NULL, "127.0.0.2", NULL, PROCESS_PORT, true},
 };
-#define ATTACKS_COUNT ((int)(sizeof(attacks) / sizeof(attacks[0])))
+#define ATTACKS_COUNT ((int)ARRAY_LENGTH(attacks))
 
 static struct address parse(const char *ip)
 {

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "network/path_finder.h"
 
@@ -285,7 +286,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, set_up, tear_down);
     tcase_set_timeout(tcase, 30);
     tcase_add_loop_test(tcase, the_path_is_found_at_first_contact_and_kept, 0,
-                        sizeof(networks) / sizeof(networks[0]));
+                        ARRAY_LENGTH(networks));
     tcase_add_loop_test(tcase, both_nodes_use_the_tunnel_if_one_needs_it, 0, 2);
     tcase_add_test(tcase, a_change_of_the_network_reaches_all_pairs);
     tcase_add_loop_test(tcase, peers_behind_a_router_do_not_delay_a_change_on_the_link, 0, 9);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "netns.h"
 
 /* Commands to run on the host. %s is the host side of the pod's interface. */
@@ -135,8 +136,7 @@ int main(void)
     Suite *suite = suite_create("node/network/reconcile");
     TCase *tcase = tcase_create("reconcile");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, removed_state_is_restored, 0,
-                        (int)(sizeof(disruptions) / sizeof(disruptions[0])));
+    tcase_add_loop_test(tcase, removed_state_is_restored, 0, (int)ARRAY_LENGTH(disruptions));
     tcase_add_test(tcase, a_large_table_is_restored_once);
     tcase_add_test(tcase, starting_many_pods_is_not_damage);
     suite_add_tcase(suite, tcase);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "netns.h"
 #include "network/host_address.h"
@@ -188,11 +189,9 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_host_route_is_never_replaced, 0, 6);
     tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_exists, 0,
-                        (int)(sizeof(overlaps) / sizeof(overlaps[0])));
-    tcase_add_loop_test(tcase, pod_subnets_avoid_host_routes, 0,
-                        (int)(sizeof(choices) / sizeof(choices[0])));
-    tcase_add_loop_test(tcase, only_a_usable_address_is_found, 0,
-                        (int)(sizeof(addresses) / sizeof(addresses[0])));
+                        (int)ARRAY_LENGTH(overlaps));
+    tcase_add_loop_test(tcase, pod_subnets_avoid_host_routes, 0, (int)ARRAY_LENGTH(choices));
+    tcase_add_loop_test(tcase, only_a_usable_address_is_found, 0, (int)ARRAY_LENGTH(addresses));
     tcase_add_test(tcase, only_a_route_of_another_program_is_a_change_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -9,6 +9,7 @@
 
 #include <netinet/in.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "netns.h"
 #include "network/dns_port.h"
@@ -608,7 +609,7 @@ START_TEST(a_restricted_frontend_drops_other_clients)
     set(&fixture, 1, &frontend);
     expect_client(&fixture, fixture.node, false);
     frontend.sources_count = 1;
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(sources); i++) {
         frontend.sources = &sources[i].source;
         if (i % 2 == 1) /* Rewrite the table instead of updating it. */
             podnet_begin_frontends(fixture.network);

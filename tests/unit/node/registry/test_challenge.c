@@ -4,7 +4,7 @@
 #include <check.h>
 #include <string.h>
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#include "base/array.h"
 
 static const struct {
     const char *value, *scheme;
@@ -56,7 +56,7 @@ int main(void)
 {
     Suite *suite = suite_create("node/registry/challenge");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, challenges_are_found, 0, COUNT(rows));
+    tcase_add_loop_test(tcase, challenges_are_found, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, an_unterminated_value_is_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -18,12 +18,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "privileges.h"
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* One request and its response. "%d" in a string expands to the server's port. If `response` is
  * NULL, the server hangs until the client cancels. */
@@ -208,7 +207,7 @@ START_TEST(a_token_is_fetched_once_and_reused)
          OK("{\"access_token\":\"T1\"}")},
         {"Authorization: Bearer T1\r\n", NULL, OK("manifest")},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_msg(ask(NULL, -1) == 0, "%s", error.message);
     ck_assert_str_eq(buf_text(&got), "manifest");
     end();
@@ -223,7 +222,7 @@ START_TEST(a_password_is_sent_on_challenge_but_not_on_redirect)
         {BASIC, NULL, "HTTP/1.1 307 There\r\nLocation: http://localhost:%d/store\r\n\r\n"},
         {"GET /store HTTP/1.1\r\nHost: localhost:%d", "Authorization", OK("blob")},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_msg(ask(CONFIG, 0) == 0, "%s", error.message);
     ck_assert_str_eq(buf_text(&got), "blob");
     end();
@@ -240,7 +239,7 @@ START_TEST(each_login_of_a_pod_is_tried)
         {MANIFEST, "Authorization", DENIED},
         {"Authorization: Basic YzpkZA==\r\n", NULL, OK("manifest")}, /* c:dd */
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     char host[64], team[64];
     TEXT_FORMAT(host, "https://127.*.0.1:%d/v1/", server.port);
     TEXT_FORMAT(team, "127.0.0.1:%d/lib", server.port);
@@ -264,7 +263,7 @@ START_TEST(ranges_are_requested_and_checked)
         {"HTTP/1.1 206 Part\r\nContent-Range: bytes 4-5/6\r\n\r\nef", NULL},
         {"HTTP/1.1 206 Part\r\n\r\ndef", NULL},
     };
-    for (size_t i = 0; i < COUNT(rows); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         const struct turn turn = {"Range: bytes=3-\r\n", NULL, rows[i].response};
         begin(&turn, 1);
         ck_assert_int_eq(ask(NULL, 3), rows[i].body != NULL ? 0 : -1);
@@ -319,7 +318,7 @@ START_TEST(a_wrong_password_is_not_retried_forever)
         {BASIC, NULL, "HTTP/1.1 401 Who\r\nWWW-Authenticate: Basic realm=x\r\n\r\n"},
         {BASIC, NULL, "HTTP/1.1 401 Who\r\nWWW-Authenticate: Basic realm=x\r\n\r\n"},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_int_eq(ask(CONFIG, -1), -1);
     ck_assert_int_eq(error.code, ERROR_DENIED);
     end();
@@ -332,7 +331,7 @@ START_TEST(a_busy_registry_gets_a_backoff)
         {MANIFEST, NULL, "HTTP/1.1 429 Busy\r\nRetry-After: 1\r\n\r\n"},
         {MANIFEST, NULL, OK("manifest")},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_msg(ask(NULL, -1) == 0, "%s", error.message);
     end();
 }
@@ -461,7 +460,7 @@ START_TEST(redirect_loops_are_rejected)
         {"GET /b ", NULL, "HTTP/1.1 302 There\r\nLocation: /a\r\n\r\n"},
         {"GET /a ", NULL, "HTTP/1.1 302 There\r\nLocation: /b\r\n\r\n"},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_int_eq(ask(NULL, -1), -1);
     ck_assert_int_eq(error.code, ERROR_CORRUPT);
     end();
@@ -474,7 +473,7 @@ START_TEST(mirrors_are_tried_first)
         {"GET /hub/lib/web/manifests/1 ", NULL, "HTTP/1.1 404 No\r\n\r\n"},
         {MANIFEST, NULL, OK("manifest")},
     };
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     ck_assert_msg(ask("mirrors: {'127.0.0.1:%d': {endpoint: ['http://localhost:%d/hub']}}\n", -1) ==
                       0,
                   "%s", error.message);
@@ -544,7 +543,7 @@ START_TEST(a_push_asks_for_a_token_that_allows_it)
         {"PUT /v2/lib/web/manifests/1 ", "Basic", CREATED},
     };
     char name[64], digest[IMAGE_DIGEST_BYTES_MAX];
-    begin(turns, COUNT(turns));
+    begin(turns, ARRAY_LENGTH(turns));
     TEXT_FORMAT(name, "127.0.0.1:%d/lib/web:1", server.port);
     const struct registry_push push = {
         .reference = name,
@@ -618,18 +617,17 @@ int main(void)
     tcase_add_test(tcase, a_password_is_sent_on_challenge_but_not_on_redirect);
     tcase_add_test(tcase, each_login_of_a_pod_is_tried);
     tcase_add_test(tcase, ranges_are_requested_and_checked);
-    tcase_add_loop_test(tcase, rejections_have_a_reason, 0, COUNT(rejections));
+    tcase_add_loop_test(tcase, rejections_have_a_reason, 0, ARRAY_LENGTH(rejections));
     tcase_add_test(tcase, a_wrong_password_is_not_retried_forever);
     tcase_add_test(tcase, a_busy_registry_gets_a_backoff);
-    tcase_add_loop_test(tcase, a_cached_tag_is_checked_with_head, 0, COUNT(revalidations));
+    tcase_add_loop_test(tcase, a_cached_tag_is_checked_with_head, 0, ARRAY_LENGTH(revalidations));
     tcase_add_loop_test(tcase, only_an_unchanged_index_spares_the_request_for_its_manifest, 0, 2);
-    tcase_add_loop_test(tcase, only_the_node_names_credential_helpers, 0, COUNT(helpers));
+    tcase_add_loop_test(tcase, only_the_node_names_credential_helpers, 0, ARRAY_LENGTH(helpers));
     tcase_add_test(tcase, redirect_loops_are_rejected);
     tcase_add_test(tcase, mirrors_are_tried_first);
     tcase_add_test(tcase, a_push_asks_for_a_token_that_allows_it);
-    tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
-    tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
-                        sizeof(unlisted) / sizeof(unlisted[0]));
+    tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, ARRAY_LENGTH(configs));
+    tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0, ARRAY_LENGTH(unlisted));
     ADD_PRIVILEGED_TEST(tcase, the_worker_asks_the_name_server_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

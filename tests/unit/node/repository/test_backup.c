@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -341,7 +342,7 @@ START_TEST(opening_says_what_is_wrong)
                  {{"/two", "secret", .may_create = true}, ERROR_INVALID},
                  {{"link/two", "secret", .may_create = true}, ERROR_IO}};
     shell("ln -s ../from storage/link && cd storage/volumes && mkdir a 'b c' && touch file");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         EXPECT_ERROR(repository_open(storage, &cases[i].options, &other, &failure), cases[i].code);
     shell("rmdir from");
     EXPECT_OK(storage_list_directories(storage, "volumes", &names, &failure));
@@ -376,7 +377,7 @@ START_TEST(a_hostile_snapshot_is_rejected)
     struct buf json = BUF_INIT;
     struct id id;
     EXPECT_OK(blob_store_load(&store, repository, &failure));
-    for (size_t i = 0; i < sizeof(hostile_entries) / sizeof(hostile_entries[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(hostile_entries); i++) {
         buf_printf(&json, "{\"nodes\":[%s]}", hostile_entries[i]);
         EXPECT_OK(blob_store_add(&store, BLOB_TREE, bytes_of_buf(&json), &id, &failure));
         buf_clear(&json);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "faulty_storage.h"
 #include "files.h"
 #include "fixture.h"
@@ -395,7 +396,7 @@ int main(void)
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 60);
     tcase_add_loop_test(large, every_call_survives_every_fault, 0,
-                        (int)(sizeof(calls) / sizeof(calls[0])) * (FAULTS_COUNT - 1));
+                        (int)ARRAY_LENGTH(calls) * (FAULTS_COUNT - 1));
     suite_add_tcase(suite, large);
     return fixture_run(suite);
 }

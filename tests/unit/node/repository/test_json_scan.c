@@ -4,13 +4,13 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_skip.h"
 #include "base/prng.h"
 #include "format/json_scan.h"
 
 #define DOCUMENTS_COUNT 1000
-#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
 
 static const char *const keys[] = {"a", "ab", "", "a,b", "}", "a:", NULL};
 static const char *const strings[] = {"", "a", "\\", "\"", "\\\"", "\",\"a\":1", "]}", "{[", "é\n"};
@@ -27,7 +27,7 @@ static json_t *draw(struct prng *prng, size_t depth, struct extent *extent)
     if (type == 0)
         return json_integer((json_int_t)prng_below(prng, 1000));
     if (type == 1)
-        return json_string(strings[prng_below(prng, COUNT(strings))]);
+        return json_string(strings[prng_below(prng, ARRAY_LENGTH(strings))]);
     json_t *json = type == 2 ? json_array() : json_object();
     for (size_t i = 0; keys[i] != NULL; i++) {
         if (prng_below(prng, 2) == 0)
@@ -47,7 +47,7 @@ static json_t *load(struct bytes text)
 
 static void expect_same(struct bytes text, const json_t *json)
 {
-    struct bytes values[COUNT(keys)], item;
+    struct bytes values[ARRAY_LENGTH(keys)], item;
     if (json == NULL) {
         ck_assert_uint_eq(text.size_bytes, 0);
         return;
@@ -74,7 +74,7 @@ START_TEST(the_scanner_agrees_with_jansson)
     for (size_t i = 0; i < DOCUMENTS_COUNT; i++) {
         struct extent extent = {0, 0};
         json_t *json = draw(&prng, 0, &extent);
-        char *string = json_dumps(json, styles[i % COUNT(styles)]);
+        char *string = json_dumps(json, styles[i % ARRAY_LENGTH(styles)]);
         const struct bytes text = bytes_of_string(string);
         expect_same(text, json);
         ck_assert_uint_eq(json_count_values(text), extent.values_count + extent.empty_count);
@@ -87,7 +87,7 @@ END_TEST
 /* Visits every value. Returns true if `text` is accepted as an array or object. */
 static bool walk(struct bytes text, struct bytes whole)
 {
-    struct bytes values[COUNT(keys)], item;
+    struct bytes values[ARRAY_LENGTH(keys)], item;
     if (text.size_bytes == 0)
         return false;
     ck_assert(text.data >= whole.data &&
@@ -152,7 +152,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, the_scanner_agrees_with_jansson);
     tcase_add_test(tcase, damaged_documents_are_safe_and_truncated_ones_are_rejected);
-    tcase_add_loop_test(tcase, malformed_structure_is_rejected, 0, COUNT(malformed));
+    tcase_add_loop_test(tcase, malformed_structure_is_rejected, 0, ARRAY_LENGTH(malformed));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/address_scope.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -240,14 +241,13 @@ int main(void)
     tcase_set_timeout(client, 30);
     tcase_add_test(client, the_signature_matches_the_specification);
     tcase_add_test(client, transient_failures_are_retried);
-    tcase_add_loop_test(client, other_failures_are_final, 0,
-                        sizeof(final_failures) / sizeof(final_failures[0]));
+    tcase_add_loop_test(client, other_failures_are_final, 0, ARRAY_LENGTH(final_failures));
     tcase_add_test(client, a_rejection_during_an_upload_is_reported);
     tcase_add_test(client, attempts_and_their_duration_are_bounded);
     tcase_add_test(client, cancellation_stops_all_but_removals);
     tcase_add_test(client, listings_follow_continuation_tokens);
     tcase_add_loop_test(client, an_incomplete_listing_is_not_an_empty_one, 0,
-                        sizeof(bad_listings) / sizeof(bad_listings[0]));
+                        ARRAY_LENGTH(bad_listings));
     tcase_add_test(client, options_cannot_inject_anything);
     suite_add_tcase(suite, client);
     return fixture_run(suite);

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/address_scope.h"
+#include "base/array.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
 #include "os/clock.h"
@@ -126,7 +127,7 @@ static int run(struct storage *storage, char **arguments)
     if (repository_open(storage, &options, &repository, &error) < 0)
         return -1;
     int result = error_set(&error, ERROR_INVALID, "unknown command");
-    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
         if (strcmp(arguments[1], commands[i].name) == 0)
             result = commands[i].run(repository, arguments + 2);
     repository_close(repository);

@@ -14,6 +14,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -46,7 +47,7 @@ static void make_image(struct rig *rig)
     char path[512];
     struct buf busybox = BUF_INIT;
     struct error error;
-    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(dirs); i++) {
         TEXT_FORMAT(path, "%s/%s", rig->image_dir, dirs[i]);
         ck_assert_int_eq(fs_create_dirs(path, 0755), 0);
     }
@@ -59,7 +60,7 @@ static void make_image(struct rig *rig)
     ck_assert_int_eq(write(fd, busybox.data, busybox.size_bytes), (ssize_t)busybox.size_bytes);
     close(fd);
     buf_fini(&busybox);
-    for (size_t i = 0; i < sizeof(applets) / sizeof(applets[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(applets); i++) {
         TEXT_FORMAT(path, "%s/bin/%s", rig->image_dir, applets[i]);
         ck_assert_int_eq(symlink("busybox", path), 0);
     }
@@ -257,7 +258,7 @@ static unsigned count_processes(const char *path, const char *skip)
 bool rig_has_processes(struct rig *rig)
 {
     unsigned count = 0;
-    for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(hierarchies); i++) {
         char path[512];
         TEXT_FORMAT(path, "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
         count += count_processes(path, "shim");
@@ -267,7 +268,7 @@ bool rig_has_processes(struct rig *rig)
 
 static void check_no_cgroups(struct rig *rig)
 {
-    for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(hierarchies); i++) {
         char path[512];
         TEXT_FORMAT(path, "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
         ck_assert_msg(access(path, F_OK) < 0, "cgroup %s is left", path);
@@ -578,7 +579,7 @@ static unsigned sweep_cgroup(const char *path, bool kill_members)
 static unsigned sweep(bool kill_members)
 {
     unsigned count = 0;
-    for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(hierarchies); i++) {
         char path[512];
         TEXT_FORMAT(path, "/sys/fs/cgroup/%s/shoal-test-%d", hierarchies[i], (int)runner_pid);
         count += sweep_cgroup(path, kill_members);

@@ -6,6 +6,7 @@
 
 #include <msgpack.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "codec_samples.h"
@@ -272,8 +273,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, specs_and_records_match_the_previous_version, 0, VARIANTS_COUNT);
     tcase_add_loop_test(tcase, shim_messages_match_the_previous_version, 0, VARIANTS_COUNT);
-    tcase_add_loop_test(tcase, input_is_checked_against_the_schema, 0,
-                        sizeof(containers) / sizeof(containers[0]));
+    tcase_add_loop_test(tcase, input_is_checked_against_the_schema, 0, ARRAY_LENGTH(containers));
     tcase_add_test(tcase, lists_have_a_limit);
     tcase_add_test(tcase, a_bad_field_does_not_discard_a_shim_message);
     tcase_add_test(tcase, a_record_may_have_fewer_containers_than_the_spec);

@@ -4,6 +4,7 @@
 
 #include <check.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "cgroup/device_rules.h"
 
@@ -153,8 +154,7 @@ int main(void)
     Suite *s = suite_create("node/runtime/device_rules");
     TCase *c = tcase_create("rules");
     tcase_add_test(c, rules_are_formatted_for_cgroup_v1);
-    tcase_add_loop_test(c, programs_match_the_rules, 0,
-                        (int)(sizeof(accesses) / sizeof(accesses[0])));
+    tcase_add_loop_test(c, programs_match_the_rules, 0, (int)ARRAY_LENGTH(accesses));
     tcase_add_test(c, the_maximum_number_of_devices_fits);
     suite_add_tcase(s, c);
     SRunner *runner = srunner_create(s);

@@ -10,6 +10,7 @@
 
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/text.h"
@@ -453,8 +454,6 @@ START_TEST(tails_reach_across_files)
 }
 END_TEST
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 /* A container that floods its log is throttled, but a single burst is not. */
 START_TEST(a_flood_is_throttled)
 {
@@ -490,11 +489,11 @@ int main(void)
     tcase_add_test(tcase, discarded_pods_are_gone_at_once);
     tcase_add_test(tcase, a_flood_is_throttled);
     tcase_add_test(tcase, one_agent_at_a_time);
-    tcase_add_loop_test(tcase, limits_become_cgroup_values, 0, COUNT(limits));
+    tcase_add_loop_test(tcase, limits_become_cgroup_values, 0, ARRAY_LENGTH(limits));
     tcase_add_test(tcase, rotation_is_exact_to_the_byte);
     tcase_add_test(tcase, a_single_file_is_emptied);
     tcase_add_test(tcase, lost_output_is_reported);
-    tcase_add_loop_test(tcase, tails_reach_across_files, 0, COUNT(tails));
+    tcase_add_loop_test(tcase, tails_reach_across_files, 0, ARRAY_LENGTH(tails));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -9,6 +9,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -565,23 +566,21 @@ START_TEST(duplicate_ids_are_rejected)
 }
 END_TEST
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/failures");
     TCase *c = tcase_create("failures");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, a_step_fails, 0, COUNT(steps));
+    tcase_add_loop_test(c, a_step_fails, 0, ARRAY_LENGTH(steps));
     tcase_add_test(c, a_start_that_fails_is_retried_by_policy);
     tcase_add_test(c, a_missing_first_layer_waits);
-    tcase_add_loop_test(c, host_paths_are_checked, 0, COUNT(host_paths));
+    tcase_add_loop_test(c, host_paths_are_checked, 0, ARRAY_LENGTH(host_paths));
     tcase_add_loop_test(c, a_hung_mount_blocks_only_its_pod, 0, 3);
     tcase_add_test(c, a_pod_is_cut_off_without_the_shim);
     tcase_add_test(c, an_adopted_pod_is_not_cut_off_in_its_grace_period);
     tcase_add_test(c, a_pod_without_address_waits);
-    tcase_add_loop_test(c, an_invalid_spec_is_rejected, 0, COUNT(rejections));
+    tcase_add_loop_test(c, an_invalid_spec_is_rejected, 0, ARRAY_LENGTH(rejections));
     tcase_add_test(c, duplicate_ids_are_rejected);
     suite_add_tcase(s, c);
     return s;

@@ -1,6 +1,7 @@
 /* Tests reading container logs while they are being written. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "rig.h"
 
@@ -232,7 +233,7 @@ START_TEST(invalid_requests)
     spec.pod.containers_count = 2;
     rig_start(&rig, &spec);
     rig_wait_running(&rig, 1);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct runtime_log *log;
         struct error error;
         ck_assert_int_eq(runtime_log_open(rig.runtime, cases[i].id ? cases[i].id : rig_id(1),
@@ -261,8 +262,6 @@ START_TEST(a_flood_is_rotated)
 }
 END_TEST
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/logs");
@@ -272,7 +271,7 @@ static Suite *suite(void)
     tcase_add_test(c, following_loses_nothing_at_rotation);
     tcase_add_test(c, following_continues_after_a_restart);
     tcase_add_test(c, following_ends_with_the_pod);
-    tcase_add_loop_test(c, partial_reads, 0, COUNT(selections));
+    tcase_add_loop_test(c, partial_reads, 0, ARRAY_LENGTH(selections));
     tcase_add_test(c, timestamps_prefix_lines);
     tcase_add_loop_test(c, a_tail_has_whole_lines, 1, 5);
     tcase_add_test(c, invalid_requests);

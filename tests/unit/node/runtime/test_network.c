@@ -12,6 +12,7 @@
 #include <sys/mount.h>
 #include <sys/socket.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -824,8 +825,6 @@ START_TEST(fifty_pods)
 }
 END_TEST
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 static bool has_come(struct rig *r, void *until_ms)
 {
     return uv_now(&r->loop) >= *(uint64_t *)until_ms;
@@ -881,9 +880,9 @@ static Suite *suite(void)
     tcase_add_test(c, a_failed_liveness_probe_restarts);
     tcase_add_loop_test(c, a_failed_probe_has_its_own_grace_period, 0, 2);
     tcase_add_test(c, a_startup_probe_delays_the_others);
-    tcase_add_loop_test(c, probe_failures_have_a_reason, 0, COUNT(broken));
-    tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, COUNT(loopbacks));
-    tcase_add_loop_test(c, probes_follow_redirects, 0, COUNT(redirects));
+    tcase_add_loop_test(c, probe_failures_have_a_reason, 0, ARRAY_LENGTH(broken));
+    tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, ARRAY_LENGTH(loopbacks));
+    tcase_add_loop_test(c, probes_follow_redirects, 0, ARRAY_LENGTH(redirects));
     tcase_add_loop_test(c, hooks_follow_redirects, 0, 2);
     tcase_add_test(c, a_hanging_exec_probe_is_killed);
     tcase_add_test(c, hooks_run_in_the_container);

@@ -7,6 +7,7 @@
 
 #include <linux/capability.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "logs/cri_format.h"
 #include "metrics/history.h"
@@ -31,7 +32,7 @@ START_TEST(backoff_doubles_to_the_maximum)
     const struct backoff_limits limits = {10000, 300000, 600000};
     const uint32_t expected[] = {0, 10000, 20000, 40000, 80000, 160000, 300000, 300000};
     struct backoff backoff = {0};
-    for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(expected); i++)
         ck_assert_uint_eq(backoff_after(&backoff, &limits, 5000), expected[i]);
 }
 END_TEST
@@ -178,7 +179,7 @@ START_TEST(unknown_capabilities_are_rejected)
 {
     static const char *const names[] = {"NET_ADMINN", "", "CAP_", "cap_999",
                                         "a_name_that_is_far_longer_than_any_capability_has"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         struct runtime_container container = {.caps_add = &names[i], .caps_add_count = 1};
         struct error error;
         uint64_t mask;
@@ -349,7 +350,7 @@ START_TEST(long_lines_are_split)
     char *data = malloc(size_bytes);
     memset(data, 'x', size_bytes);
     data[size_bytes - 1] = '\n';
-    for (size_t c = 0; c < sizeof(chunks) / sizeof(chunks[0]); c++) {
+    for (size_t c = 0; c < ARRAY_LENGTH(chunks); c++) {
         struct log_splitter splitter;
         struct buf out = BUF_INIT;
         log_splitter_init(&splitter, LOG_STDERR);
@@ -483,8 +484,6 @@ START_TEST(a_failed_probe_shows_the_line_that_says_why)
     ck_assert_mem_eq(line.data, probe_outputs[_i].line, line.size_bytes);
 }
 END_TEST
-
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
 /* ---- name servers */
 
@@ -878,36 +877,37 @@ int main(void)
     TCase *tcase = tcase_create("policy");
     tcase_add_test(tcase, backoff_doubles_to_the_maximum);
     tcase_add_test(tcase, backoff_resets_after_a_long_run);
-    tcase_add_loop_test(tcase, restart_follows_the_policy, 0, COUNT(restarts));
-    tcase_add_loop_test(tcase, phase_follows_from_the_containers, 0, COUNT(phases));
-    tcase_add_loop_test(tcase, terminations_have_a_reason, 0, COUNT(ends));
-    tcase_add_loop_test(tcase, capabilities_are_added_and_dropped, 0, COUNT(caps));
+    tcase_add_loop_test(tcase, restart_follows_the_policy, 0, ARRAY_LENGTH(restarts));
+    tcase_add_loop_test(tcase, phase_follows_from_the_containers, 0, ARRAY_LENGTH(phases));
+    tcase_add_loop_test(tcase, terminations_have_a_reason, 0, ARRAY_LENGTH(ends));
+    tcase_add_loop_test(tcase, capabilities_are_added_and_dropped, 0, ARRAY_LENGTH(caps));
     tcase_add_test(tcase, unknown_capabilities_are_rejected);
-    tcase_add_loop_test(tcase, users_are_looked_up, 0, COUNT(users));
+    tcase_add_loop_test(tcase, users_are_looked_up, 0, ARRAY_LENGTH(users));
     tcase_add_test(tcase, numeric_users_work_without_passwd);
     tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);
     tcase_add_test(tcase, additions_extend_the_search_list_of_the_host);
-    tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
+    tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, ARRAY_LENGTH(resolvers));
     tcase_add_test(tcase, containers_that_run_one_after_another_share_their_request);
-    tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
-    tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
-    tcase_add_loop_test(tcase, only_a_cause_of_disk_pressure_is_evicted, 0, COUNT(blames));
-    tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, COUNT(shortages));
+    tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, ARRAY_LENGTH(evictions));
+    tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, ARRAY_LENGTH(pressures));
+    tcase_add_loop_test(tcase, only_a_cause_of_disk_pressure_is_evicted, 0, ARRAY_LENGTH(blames));
+    tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, ARRAY_LENGTH(shortages));
     tcase_add_test(tcase, kernel_memory_counts_without_its_caches);
     tcase_add_test(tcase, pressure_ends_five_minutes_after_the_last_shortage);
-    tcase_add_loop_test(tcase, output_becomes_lines, 0, COUNT(lines));
-    tcase_add_loop_test(tcase, long_lines_are_split, 0, COUNT(long_lines));
-    tcase_add_loop_test(tcase, timestamps_survive_a_round_trip, 0, COUNT(stamps));
+    tcase_add_loop_test(tcase, output_becomes_lines, 0, ARRAY_LENGTH(lines));
+    tcase_add_loop_test(tcase, long_lines_are_split, 0, ARRAY_LENGTH(long_lines));
+    tcase_add_loop_test(tcase, timestamps_survive_a_round_trip, 0, ARRAY_LENGTH(stamps));
     tcase_add_test(tcase, records_survive_a_round_trip);
-    tcase_add_loop_test(tcase, probe_results_are_counted, 0, COUNT(probes));
+    tcase_add_loop_test(tcase, probe_results_are_counted, 0, ARRAY_LENGTH(probes));
     tcase_add_loop_test(tcase, probe_retries_are_prompt_and_few, 0, 2);
     tcase_add_test(tcase, usage_is_metered);
-    tcase_add_loop_test(tcase, id_ranges_in_use_are_skipped, 0, COUNT(accounts));
+    tcase_add_loop_test(tcase, id_ranges_in_use_are_skipped, 0, ARRAY_LENGTH(accounts));
     tcase_add_test(tcase, id_ranges_are_limited);
     tcase_add_loop_test(tcase, a_failed_probe_shows_the_line_that_says_why, 0,
-                        COUNT(probe_outputs));
+                        ARRAY_LENGTH(probe_outputs));
     tcase_add_test(tcase, one_hour_of_history_is_kept);
-    tcase_add_loop_test(tcase, open_requests_differ_from_idle_connections, 0, COUNT(connections));
+    tcase_add_loop_test(tcase, open_requests_differ_from_idle_connections, 0,
+                        ARRAY_LENGTH(connections));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

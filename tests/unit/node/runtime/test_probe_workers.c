@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "exec/probe_worker.h"
 #include "rig.h"
 #include "runtime_internal.h"
@@ -129,7 +130,7 @@ static Suite *suite(void)
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, crashing_workers_end_readiness_but_restart_nothing, 0, 2);
     tcase_add_loop_test(c, a_probe_with_a_faulty_worker_fails_for_the_right_reason, 0,
-                        sizeof(failures) / sizeof(failures[0]));
+                        ARRAY_LENGTH(failures));
     suite_add_tcase(s, c);
     return s;
 }

@@ -1,6 +1,7 @@
 /* Tests which redirects an HTTP probe follows. */
 #include <check.h>
 
+#include "base/array.h"
 #include "policy/redirect.h"
 
 static const struct redirect_chain start = {
@@ -60,7 +61,7 @@ int main(void)
     Suite *suite = suite_create("node/runtime/redirect");
     TCase *tcase = tcase_create("redirect");
     tcase_add_loop_test(tcase, only_redirects_to_the_same_host_are_followed, 0,
-                        sizeof(responses) / sizeof(responses[0]));
+                        ARRAY_LENGTH(responses));
     tcase_add_test(tcase, the_tenth_redirect_fails_unless_it_leaves_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

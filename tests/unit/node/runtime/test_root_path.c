@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "runtime/root.h"
 
@@ -160,7 +161,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, make_root, remove_root);
     tcase_add_test(tcase, concurrent_renames_are_tolerated);
-    tcase_add_loop_test(tcase, dangling_links_are_followed, 0, sizeof(ways) / sizeof(ways[0]));
+    tcase_add_loop_test(tcase, dangling_links_are_followed, 0, ARRAY_LENGTH(ways));
     tcase_add_test(tcase, forbidden_links_are_not_followed);
     tcase_add_test(tcase, the_mode_of_a_new_directory_never_goes_through_a_link);
     suite_add_tcase(suite, tcase);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "rig.h"
@@ -561,7 +562,7 @@ static Suite *suite(void)
     TCase *c = tcase_create("run");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, exit_codes, 0, (int)(sizeof(ends) / sizeof(ends[0])));
+    tcase_add_loop_test(c, exit_codes, 0, (int)ARRAY_LENGTH(ends));
     tcase_add_test(c, output_is_kept);
     tcase_add_test(c, environment_directory_and_user);
     tcase_add_test(c, a_read_only_root_has_its_directories);

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
+#include "base/array.h"
 #include "bpf.h"
 #include "seccomp/default_profile.h"
 
@@ -94,7 +95,7 @@ int main(void)
     Suite *suite = suite_create("node/runtime/seccomp");
     TCase *tcase = tcase_create("seccomp");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, calls_are_filtered, 0, sizeof(calls) / sizeof(calls[0]));
+    tcase_add_loop_test(tcase, calls_are_filtered, 0, ARRAY_LENGTH(calls));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

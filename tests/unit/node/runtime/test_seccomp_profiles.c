@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "bpf.h"
 #include "seccomp/localhost_profile.h"
 
@@ -209,10 +210,8 @@ int main(void)
     Suite *suite = suite_create("node/runtime/seccomp_profiles");
     TCase *tcase = tcase_create("seccomp_profiles");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, profiles_compile_to_the_expected_actions, 0,
-                        sizeof(cases) / sizeof(cases[0]));
-    tcase_add_loop_test(tcase, invalid_profiles_are_explained, 0,
-                        sizeof(faults) / sizeof(faults[0]));
+    tcase_add_loop_test(tcase, profiles_compile_to_the_expected_actions, 0, ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, invalid_profiles_are_explained, 0, ARRAY_LENGTH(faults));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

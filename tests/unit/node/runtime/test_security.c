@@ -6,6 +6,7 @@
 
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -341,15 +342,13 @@ START_TEST(chroot_cannot_escape)
 }
 END_TEST
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/security");
     TCase *c = tcase_create("security");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, confinement_checks, 0, COUNT(checks));
+    tcase_add_loop_test(c, confinement_checks, 0, ARRAY_LENGTH(checks));
     tcase_add_test(c, host_devices_are_out_of_reach);
     tcase_add_test(c, no_host_directory_is_open);
     tcase_add_test(c, links_cannot_escape);

@@ -5,6 +5,7 @@
 
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -113,15 +114,13 @@ static const struct {
                  "! head -c 1 /dev/mem 2>/dev/null && echo ok"},
 };
 
-#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
-
 /* Runs all checks of one profile in a single pod, and checks that a program can reopen its output
  * by name. */
 START_TEST(confinement_checks)
 {
     struct rig_spec spec;
     struct buf script = BUF_INIT;
-    for (int i = 0; i < COUNT(checks); i++)
+    for (int i = 0; i < (int)ARRAY_LENGTH(checks); i++)
         if ((int)checks[i].profile == _i)
             buf_printf(&script, "( %s ) | grep -qx ok || echo 'claim %d does not hold'\n",
                        checks[i].script, i);

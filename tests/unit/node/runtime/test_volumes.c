@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "common/fs.h"
@@ -755,7 +756,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_link_in_the_image_does_not_lead_to_the_host);
     tcase_add_test(c, pods_that_share_a_volume_see_one_seed);
     tcase_add_loop_test(c, a_volume_follows_the_changes_of_its_files, 0,
-                        sizeof(copy_histories) / sizeof(copy_histories[0]));
+                        ARRAY_LENGTH(copy_histories));
     tcase_add_test(c, a_file_that_is_open_for_writing_stays);
     tcase_add_test(c, a_write_during_the_replacement_is_not_lost);
     suite_add_tcase(s, c);

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "query_internal.h"
@@ -145,7 +146,7 @@ END_TEST
 START_TEST(a_pod_stalls_only_its_share_of_workers)
 {
     struct attempt attempts[3 * TCP_QUERY_WORKERS_PER_POD_MAX];
-    const size_t count = sizeof(attempts) / sizeof(attempts[0]);
+    const size_t count = ARRAY_LENGTH(attempts);
     const struct tcp_parser *parser;
     size_t stalled_count = 0;
     for (size_t i = 0; i < count; i++)
@@ -250,8 +251,7 @@ int main(void)
     tcase_set_timeout(tcase, 15);
     tcase_add_checked_fixture(tcase, set_up, tear_down);
     tcase_add_test(tcase, a_worker_is_reused_only_within_its_namespace);
-    tcase_add_loop_test(tcase, a_faulty_worker_affects_only_its_query, 0,
-                        sizeof(faults) / sizeof(faults[0]));
+    tcase_add_loop_test(tcase, a_faulty_worker_affects_only_its_query, 0, ARRAY_LENGTH(faults));
     tcase_add_test(tcase, a_pod_stalls_only_its_share_of_workers);
     tcase_add_test(tcase, a_silent_pod_gets_no_worker_and_no_more_time);
     tcase_add_test(tcase, an_idle_worker_that_exits_is_replaced);

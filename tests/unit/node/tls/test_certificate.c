@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "tls/signing_key.h"
@@ -155,7 +156,7 @@ START_TEST(checks_the_key_names_and_chain_of_an_issued_certificate)
     ck_assert_int_eq(tls_key_sign(buf_text(&other.key), bytes_of_buf(&csr), &csr, &error), -1);
     struct buf *const all[] = {&key,      &csr,         &chain,    &root.chain,
                                &root.key, &other.chain, &other.key};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         buf_fini(all[i]);
 }
 END_TEST

@@ -1,4 +1,5 @@
 /* Tests node certificates and client sessions against plain OpenSSL. */
+#include "base/array.h"
 #include "tls/authority.h"
 #include "tls/session.h"
 
@@ -127,7 +128,7 @@ START_TEST(test_a_certificate_matches_exactly_the_node_names)
     struct tls_authority *duplicate = tls_authority_new(seed, NOW_S - 1000);
     SSL *server = server_new(authority);
     /* The authority certificate from another node is equivalent. */
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(table); i++)
         ck_assert_msg(is_accepted(server, i % 2 == 0 ? authority : duplicate, table[i].host) ==
                           table[i].known,
                       "%s", table[i].host);
@@ -204,7 +205,7 @@ START_TEST(test_non_tls_input_fails_immediately)
     static const char *const texts[] = {"HTTP/1.1 400 Bad Request\r\n\r\n",
                                         "\x16\x03\x01\xff\xff\x01\x02\x03 nonsense nonsense",
                                         "\x15\x03\x01\x00\x02\x02\x28"};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(texts); i++) {
         struct tls_session *session = tls_session_new_client();
         size_t size_bytes = i == 2 ? 7 : strlen(texts[i]);
         ck_assert_int_eq(tls_session_handshake(session), TLS_WAITING);

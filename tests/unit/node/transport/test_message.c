@@ -1,4 +1,5 @@
 /* Tests stream messages, including connection limits and protocol violations. */
+#include "base/array.h"
 #include "base/text.h"
 #include "privileges.h"
 #include "rogue.h"
@@ -34,7 +35,7 @@ START_TEST(messages_of_every_size_arrive_whole)
     uint8_t *data = malloc(NET_MESSAGE_BYTES_MAX);
     for (size_t i = 0; i < NET_MESSAGE_BYTES_MAX; i++)
         data[i] = (uint8_t)(i * 2654435761u >> 13);
-    for (unsigned i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (unsigned i = 0; i < ARRAY_LENGTH(sizes); i++) {
         struct bytes message = {data, sizes[i]};
         ck_assert_int_eq(net_send_stream_message(alice.net, bob.identity.id, &bob.address, message,
                                                  &fixture_error),
@@ -309,7 +310,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
         {"\x02\x01zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60, SEAL_FORGED},
     };
     open_both(NULL);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         uint64_t before = stats_of(&bob)->streams_rejected[cases[i].verdict];
         int fd = raw_connect(&bob.address);
         ck_assert_int_eq(write(fd, cases[i].bytes, cases[i].size_bytes),

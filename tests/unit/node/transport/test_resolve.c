@@ -1,6 +1,7 @@
 /* Tests address resolution that needs no DNS server. */
 #include "transport/resolve.h"
 
+#include "base/array.h"
 #include "net_fixture.h"
 
 struct response {
@@ -42,7 +43,7 @@ START_TEST(numeric_addresses_need_no_lookup)
         {"fd00::1", "[fd00::1]:7600"},
         {"[fd00::1]:99", "[fd00::1]:99"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
         struct response response = ask(cases[i].text);
         ck_assert_int_eq(response.error.code, ERROR_NONE);
@@ -66,7 +67,7 @@ START_TEST(invalid_addresses_are_explained)
     static const char *const cases[] = {"",           ":80",    "host:", "host:0",
                                         "host:99999", "host:x", "a b",   "[fd00::1",
                                         "host:80:80", "-/etc",  "host\n"};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct response response = ask(cases[i]);
         ck_assert_msg(response.error.code == ERROR_INVALID, "%s: %s", cases[i],
                       response.error.message);
@@ -80,7 +81,7 @@ START_TEST(a_canceled_request_has_no_callback)
 {
     struct response response = {.calls_count = 0};
     static const char *const cases[] = {"10.0.0.1", "localhost", "a-name.invalid"};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         net_resolve_cancel(net_resolve(&fixture_loop, cases[i], 1, on_response, &response));
     uv_run(&fixture_loop, UV_RUN_NOWAIT);
     uv_run(&fixture_loop, UV_RUN_NOWAIT);

@@ -1,6 +1,7 @@
 /* Tests the reading and writing of token and key files. */
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "net_fixture.h"
 #include "transport/token_file.h"
@@ -43,7 +44,7 @@ static void setup(void)
 static void teardown(void)
 {
     static const char *const names[] = {"token", "bad", "open", "fifo"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         (void)unlink(path_of(names[i]));
     (void)rmdir(directory);
 }
@@ -89,7 +90,7 @@ START_TEST(a_file_that_others_can_read_is_rejected_with_the_remedy)
     static const mode_t modes[] = {0640, 0604, 0660, 0644, 0601};
     struct seal_cluster again;
     make_token("open");
-    for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(modes); i++) {
         ck_assert_int_eq(chmod(path_of("open"), modes[i]), 0);
         ck_assert_int_eq(net_token_file_read(path_of("open"), &again, &fixture_error), -1);
         ck_assert_int_eq(fixture_error.code, ERROR_DENIED);

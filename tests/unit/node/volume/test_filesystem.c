@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -458,7 +459,7 @@ START_TEST(a_refresh_reads_only_the_extents_that_changed)
     (void)create_volume(MIB);
     OK(refresh(&scanned_bytes));
     ck_assert_uint_ge(scanned_bytes, 8 * MIB);
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(changes); i++) {
         char command[300];
         TEXT_FORMAT(command, "cd " VOLUME " && %s", changes[i]);
         /* Btrfs must copy a block even if the snapshot that had it is gone. */
@@ -630,7 +631,7 @@ int main(void)
     Suite *suite = suite_create("node/volume/filesystem");
     TCase *tcase = tcase_create("sizes");
     tcase_add_loop_test(tcase, the_size_follows_the_limit_and_the_data, 0,
-                        (int)(sizeof(plans) / sizeof(plans[0])));
+                        (int)ARRAY_LENGTH(plans));
     suite_add_tcase(suite, tcase);
     if (test_is_privileged("the tests on loop devices")) {
         tcase = tcase_create("loop devices");
@@ -654,7 +655,7 @@ int main(void)
         tcase_add_test(tcase, a_restore_borrows_the_reservation_on_a_full_host);
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
         tcase_add_loop_test(tcase, no_overwrite_is_missed_after_the_last_snapshot_is_gone, 0,
-                            sizeof(interludes) / sizeof(interludes[0]));
+                            ARRAY_LENGTH(interludes));
         tcase_add_test(tcase, the_attributes_of_btrfs_are_not_copied);
         tcase_add_test(tcase, a_block_that_is_overwritten_between_all_snapshots_is_replicated);
         tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "privileges.h"
@@ -144,7 +145,7 @@ static bool changes_files(uint64_t number)
                                    SYS_mkdirat, SYS_linkat,    SYS_unlinkat,  SYS_fsync,
                                    SYS_syncfs,  SYS_renameat,  SYS_renameat2, SYS_fchown,
                                    SYS_fchmod,  SYS_utimensat, SYS_fsetxattr, SYS_fremovexattr};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(numbers); i++)
         if ((uint64_t)numbers[i] == number)
             return true;
     return false;

@@ -3,6 +3,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "volume/trash.h"
 
@@ -249,8 +250,7 @@ int main(void)
     Suite *suite = suite_create("node/volume/state");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 50);
-    tcase_add_loop_test(tcase, examples_have_their_states, 0,
-                        sizeof(examples) / sizeof(examples[0]));
+    tcase_add_loop_test(tcase, examples_have_their_states, 0, ARRAY_LENGTH(examples));
     tcase_add_test(tcase, only_an_edit_undoes_retain);
     tcase_add_test(tcase, only_the_last_copy_is_ahead_of_a_restored_binding);
     tcase_add_test(tcase, a_bound_copy_keeps_its_history_until_the_binding_has_caught_up);

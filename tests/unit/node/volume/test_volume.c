@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "volume/captures.h"
@@ -345,7 +346,7 @@ START_TEST(only_the_top_of_a_volume_is_a_data_path)
                                          "/d/volumes/../data",
                                          "/d/volumes/a/data/data"};
     ck_assert(volume_is_data_path("/d", "/d/volumes/a/data"));
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(others); i++)
         ck_assert_msg(!volume_is_data_path("/d", others[i]), "%s", others[i]);
 }
 END_TEST
@@ -353,7 +354,7 @@ END_TEST
 START_TEST(names_cannot_escape_the_directory)
 {
     static const char *const names[] = {"", ".", "..", ".trash", "../a", "a/b"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         ck_assert_int_eq(make(names[i]), ERROR_INVALID);
         ck_assert(!is_there(names[i]));
         ck_assert_int_lt(discard(names[i]), 0);

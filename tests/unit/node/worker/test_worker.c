@@ -20,6 +20,7 @@
 #include <linux/openat2.h>
 #include <sys/syscall.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
@@ -230,9 +231,9 @@ int main(void)
     TCase *cases = tcase_create("worker");
     tcase_set_timeout(cases, 30);
     tcase_add_loop_test(cases, planted_code_reaches_only_what_its_access_allows, 0,
-                        sizeof(accesses) / sizeof(accesses[0]));
+                        ARRAY_LENGTH(accesses));
     tcase_add_loop_test(cases, a_faulty_worker_yields_an_error_and_is_reaped, 0,
-                        sizeof(faults) / sizeof(faults[0]));
+                        ARRAY_LENGTH(faults));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
