@@ -454,7 +454,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     TEXT_FORMAT(log_dir, "%s/log", filled.data_dir);
     if (filled.log_dir == NULL)
         filled.log_dir =
-            strcmp(filled.data_dir, AGENT_DATA_DIR_DEFAULT) == 0 ? AGENT_LOG_DIR_DEFAULT : log_dir;
+            string_equal(filled.data_dir, AGENT_DATA_DIR_DEFAULT) ? AGENT_LOG_DIR_DEFAULT : log_dir;
     if (filled.registries_file == NULL)
         filled.registries_file = REGISTRY_CONFIG_FILE;
     if (filled.cgroup_parent == NULL)

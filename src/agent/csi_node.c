@@ -4,10 +4,11 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
-#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/labels.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
@@ -186,7 +187,7 @@ static void review_csi_volume(void *context, const struct csi_volume_state *volu
                               ? error.message
                               : volume->problem;
     const json_t *last = json_object_get(pass->agent->csi_node->warnings, volume->claim);
-    if (warning[0] != '\0' && strcmp(warning, json_text(last)) != 0)
+    if (warning[0] != '\0' && !string_equal(warning, json_text(last)))
         pvc_warn(pass->agent, volume->claim, "VolumeResizeFailed", warning);
     json_object_set_new(pass->warnings, volume->claim, json_string(warning));
 }

@@ -7,6 +7,7 @@
 #include "api/api.h"
 #include "api/host/metrics.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/node_name.h"
 #include "cluster/peer_file.h"
 #include "csi/csi.h"
@@ -111,7 +112,7 @@ static void check_kernel_limits(struct agent *agent)
 {
     const struct limit_usage connections = host_tracked_connections("/proc/sys");
     if (connections.max != 0 && !agent->health->has_conntrack && host_owns_kernel() &&
-        strcmp(agent->options->run_dir, AGENT_RUN_DIR_DEFAULT) == 0)
+        string_equal(agent->options->run_dir, AGENT_RUN_DIR_DEFAULT))
         host_raise_kernel_limits("/proc/sys", (uint64_t)sysconf(_SC_NPROCESSORS_ONLN));
     agent->health->has_conntrack = connections.max != 0;
     agent_problem(agent, "ConntrackFull", PROBLEM_WARNING,

@@ -10,6 +10,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
 #include "os/space.h"
@@ -30,7 +31,7 @@ static int set_amount(struct wire_resources *capacity, const char *name, const c
                       struct error *error)
 {
     uint64_t amount = 0;
-    if (strcmp(name, "cpu") == 0) {
+    if (string_equal(name, "cpu")) {
         if (model_quantity_parse_milli(value, &amount) != MODEL_QUANTITY_OK)
             return error_set(error, ERROR_INVALID,
                              "--capacity: invalid cpu quantity '%s'; examples: 4, 500m", value);
@@ -41,11 +42,11 @@ static int set_amount(struct wire_resources *capacity, const char *name, const c
         return error_set(error, ERROR_INVALID,
                          "--capacity: invalid quantity '%s' for %s; examples: 8Gi, 500M", value,
                          name);
-    if (strcmp(name, "memory") == 0)
+    if (string_equal(name, "memory"))
         capacity->memory_bytes = amount;
-    else if (strcmp(name, "ephemeral-storage") == 0)
+    else if (string_equal(name, "ephemeral-storage"))
         capacity->ephemeral_bytes = amount;
-    else if (strcmp(name, "pods") == 0 && amount <= RUNTIME_PODS_MAX)
+    else if (string_equal(name, "pods") && amount <= RUNTIME_PODS_MAX)
         capacity->pods = (uint32_t)amount;
     else
         return error_set(error, ERROR_INVALID,

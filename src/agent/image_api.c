@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
@@ -57,7 +56,7 @@ static int admit(struct agent *agent, const char *namespace_name, struct error *
     struct share_usage share = {0};
     const struct upload *upload = NULL;
     LIST_FOREACH (upload, &agent->uploads, entry)
-        share_count(&share, strcmp(upload->namespace_name, namespace_name) == 0);
+        share_count(&share, string_equal(upload->namespace_name, namespace_name));
     if (!share_allows(SHARED_UPLOADS, share, 1))
         return error_set(error, ERROR_LIMIT,
                          "namespace %s is already loading %d archives on node %s; try again later",

@@ -30,7 +30,7 @@ static bool stderr_is_journal(void)
         return false;
     TEXT_FORMAT(expected, "%llu:%llu", (unsigned long long)info.st_dev,
                 (unsigned long long)info.st_ino);
-    return strcmp(stream, expected) == 0;
+    return string_equal(stream, expected);
 }
 
 void service_manager_init(void)

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 #define LABEL_CHARS_MAX 63
 /* PATH_MAX, including the NUL, and NAME_MAX from linux/limits.h. */
 #define PATH_BYTES_MAX 4096
@@ -23,7 +25,7 @@ bool podrules_is_path(const char *text)
         return false;
     while (*text != '\0') {
         size_t chars = strcspn(text, "/");
-        if (chars > PART_BYTES_MAX || (chars == 2 && strncmp(text, "..", 2) == 0))
+        if (chars > PART_BYTES_MAX || (chars == 2 && string_has_prefix(text, "..")))
             return false;
         text += chars + (text[chars] == '/');
     }
@@ -39,7 +41,7 @@ bool podrules_is_mount_path(const char *text)
     while (*text != '\0') {
         size_t chars = strcspn(text, "/");
         if (chars > 0 && !(chars == 1 && text[0] == '.') && parts++ == 0)
-            in_proc = chars == 4 && strncmp(text, "proc", 4) == 0;
+            in_proc = chars == 4 && string_has_prefix(text, "proc");
         text += chars + (text[chars] == '/');
     }
     return parts > 0 && !in_proc;

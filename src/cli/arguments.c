@@ -75,7 +75,7 @@ static int reject_unknown(const struct cli_arguments *arguments, const char *wor
         return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
     TEXT_FORMAT(typed, "%.*s", (int)length, word);
-    if (strcmp(typed, "--token-file") == 0 && arguments_accepts(arguments, "kubeconfig"))
+    if (string_equal(typed, "--token-file") && arguments_accepts(arguments, "kubeconfig"))
         return error_set(error, ERROR_INVALID,
                          "unknown option --token-file; to reach another node, use --kubeconfig");
     model_nearest_init(&nearest, typed + strspn(typed, "-"));
@@ -112,11 +112,11 @@ static bool is_choice(const struct cli_option *option, const char *value)
 /* Maps kubectl's --dry-run=client|server|none to a boolean. Validation always runs on the agent. */
 static const char *flag_value(const struct cli_option *option, const char *value)
 {
-    if (value == NULL || strcmp(option->name, "dry-run") != 0)
+    if (value == NULL || !string_equal(option->name, "dry-run"))
         return value;
-    if (strcmp(value, "client") == 0 || strcmp(value, "server") == 0)
+    if (string_equal(value, "client") || string_equal(value, "server"))
         return "true";
-    return strcmp(value, "none") == 0 ? "false" : value;
+    return string_equal(value, "none") ? "false" : value;
 }
 
 static int take(struct cli_arguments *arguments, const struct cli_option *option, const char *value,
@@ -124,8 +124,8 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
 {
     if (option->value == NULL)
         value = flag_value(option, value);
-    if (option->value == NULL && value != NULL && strcmp(value, "true") != 0 &&
-        strcmp(value, "false") != 0)
+    if (option->value == NULL && value != NULL && !string_equal(value, "true") &&
+        !string_equal(value, "false"))
         return error_set(error, ERROR_INVALID, "--%s must be true or false, not '%.100s'",
                          option->name, value);
     if (option->value != NULL && !is_choice(option, value))
@@ -189,7 +189,7 @@ int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsi
 static const struct cli_option *option_of(const struct cli_arguments *arguments, const char *name)
 {
     for (size_t i = 0; i < arguments->options_count; i++)
-        if (strcmp(arguments->options[i]->name, name) == 0)
+        if (string_equal(arguments->options[i]->name, name))
             return arguments->options[i];
     UNREACHABLE();
 }
@@ -218,7 +218,7 @@ const char *cli_value_at(const struct cli_arguments *arguments, const char *name
 bool arguments_accepts(const struct cli_arguments *arguments, const char *name)
 {
     for (size_t i = 0; i < arguments->options_count; i++)
-        if (strcmp(arguments->options[i]->name, name) == 0)
+        if (string_equal(arguments->options[i]->name, name))
             return true;
     return false;
 }
@@ -243,7 +243,7 @@ bool cli_flag(const struct cli_arguments *arguments, const char *name, bool othe
     if (cli_values_count(arguments, name) == 0)
         return otherwise;
     const char *value = cli_value(arguments, name);
-    return value == NULL || strcmp(value, "true") == 0;
+    return value == NULL || string_equal(value, "true");
 }
 
 size_t cli_operands_count(const struct cli_arguments *arguments)

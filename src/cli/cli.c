@@ -9,6 +9,7 @@
 #include "arguments.h"
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "model/validation/suggest.h"
 #include "os/clock.h"
 #include "output/output.h"
@@ -133,7 +134,7 @@ static bool match_command(void *context, const char *heading, const struct cli_c
 {
     struct command_search *search = context;
     const char *rest = cli_name_in_group(command->name, search->name);
-    if (strcmp(command->name, search->name) == 0)
+    if (string_equal(command->name, search->name))
         search->command = command;
     if (rest != NULL && search->name[0] != '\0')
         buf_printf(search->subcommands, "%s%s", search->subcommands->size_bytes > 0 ? ", " : "",
@@ -164,7 +165,7 @@ static void match_words(const struct cli *cli, char *const *words, size_t words_
 {
     for (size_t i = 0; i < words_count && (i == 0 || match->subcommands.size_bytes > 0); i++) {
         if (i > 0 && words[i][0] == '-') {
-            match->asks_for_help = strcmp(words[i], "--help") == 0 || strcmp(words[i], "-h") == 0;
+            match->asks_for_help = string_equal(words[i], "--help") || string_equal(words[i], "-h");
             return;
         }
         buf_printf(&match->name, "%s%s", i > 0 ? " " : "", words[i]);
@@ -306,7 +307,7 @@ void cli_io_standard(struct cli_io *ret_io)
 {
     const char *no_color = getenv("NO_COLOR"); /* https://no-color.org */
     const char *terminal = getenv("TERM");
-    bool dumb = terminal == NULL || strcmp(terminal, "dumb") == 0;
+    bool dumb = terminal == NULL || string_equal(terminal, "dumb");
     *ret_io = (struct cli_io){
         .in = stdin,
         .out = stdout,

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "cli_internal.h"
 
 static const struct {
@@ -57,7 +57,7 @@ static const char *const node_commands[] = {"agent", "doctor",    "install", "sh
 const char *cli_command_hint(const char *word)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(hints); i++)
-        if (strcmp(hints[i].word, word) == 0)
+        if (string_equal(hints[i].word, word))
             return hints[i].hint;
     if (string_in_list(word, node_commands))
         return "this binary has only the client, so run that command on a node";

@@ -5,6 +5,7 @@
 
 #include "arguments.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "output/output.h"
 
@@ -184,7 +185,7 @@ static void fish_options(FILE *out, const char *condition, const struct cli_opti
                 fputc(*c == '|' ? ' ' : *c, out);
             fputc('\'', out);
         } else if (options->value != NULL) {
-            fputs(strcmp(options->value, "FILE") == 0 ? " -r -F" : " -x", out);
+            fputs(string_equal(options->value, "FILE") ? " -r -F" : " -x", out);
         }
         fputs(" -d '", out);
         fish_text(out, options->help);
@@ -264,13 +265,13 @@ static int run_completion(struct cli *cli, const struct cli_arguments *arguments
 {
     const char *shell = cli_operands_count(arguments) == 1 ? cli_operand(arguments, 0) : "";
     FILE *out = cli->io.out;
-    if (strcmp(shell, "zsh") == 0)
+    if (string_equal(shell, "zsh"))
         fputs("# zsh completion of shoal: source <(shoal completion zsh)\n"
               "autoload -U +X bashcompinit && bashcompinit\n",
               out);
-    if (strcmp(shell, "bash") == 0 || strcmp(shell, "zsh") == 0)
+    if (string_equal(shell, "bash") || string_equal(shell, "zsh"))
         write_bash(cli, out);
-    else if (strcmp(shell, "fish") == 0)
+    else if (string_equal(shell, "fish"))
         write_fish(cli, out);
     else
         return cli_usage_error(cli, arguments, "specify a shell: bash, zsh or fish");

@@ -5,7 +5,7 @@
 
 #include "arguments.h"
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "model/object/harm.h"
 #include "output/output.h"

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "arguments.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/catalog.h"
 #include "client/client.h"
@@ -119,7 +119,7 @@ void cli_choose_target(struct cli *cli, struct cli_arguments *arguments)
 bool cli_target_is_local(const struct cli *cli)
 {
     const char *address = cli->target->context.server.address;
-    return cli->target->config == NULL && address != NULL && strncmp(address, "unix:", 5) == 0;
+    return cli->target->config == NULL && address != NULL && string_has_prefix(address, "unix:");
 }
 
 const char *cli_target_forwarded_address(const struct cli *cli)

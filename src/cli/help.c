@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "output/output.h"
 
 #define FIRST_COLUMN   16 /* The width of the names in `shoal --help`. */
@@ -75,7 +76,7 @@ static bool list_command(void *context, const char *title, const struct cli_comm
         heading(listing->cli, out, title);
     listing->heading = title;
     if (cli_name_in_group(command->name, listing->group) != NULL ||
-        (strcmp(listing->group, "admin") == 0 && strcmp(title, CLI_HEADING_ADMIN) == 0))
+        (string_equal(listing->group, "admin") && string_equal(title, CLI_HEADING_ADMIN)))
         summarize(listing->cli, out, SUMMARY_COLUMN, command);
     return true;
 }
@@ -131,7 +132,7 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
     const struct cli_command *command = cli_find_command(cli, buf_text(&name), &subcommands);
     if (name.size_bytes == 0)
         help_overview(cli, cli->io.out);
-    else if (strcmp(buf_text(&name), "all") == 0)
+    else if (string_equal(buf_text(&name), "all"))
         help_all(cli);
     else if (command != NULL)
         help_command(cli, command, cli->io.out);

@@ -6,6 +6,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
@@ -260,7 +261,7 @@ static enum core_profile profile_of(const char *name)
         {"fast", CORE_PROFILE_FAST},
     };
     for (size_t i = 0; name != NULL && i < ARRAY_LENGTH(table); i++)
-        if (strcmp(table[i].name, name) == 0)
+        if (string_equal(table[i].name, name))
             return table[i].profile;
     return CORE_PROFILE_LAN;
 }
@@ -270,7 +271,7 @@ int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, s
     char *close_stream = NULL;
     if (text == NULL)
         return 0;
-    long port = strcmp(text, "none") == 0 ? 0 : strtol(text, &close_stream, 10);
+    long port = string_equal(text, "none") ? 0 : strtol(text, &close_stream, 10);
     if (close_stream != NULL &&
         (close_stream == text || *close_stream != '\0' || port < 1 || port > UINT16_MAX))
         return error_set(error, ERROR_INVALID, "--%s must be 1 to 65535 or none, not '%.40s'",
@@ -310,7 +311,7 @@ static int parse_prefetch_budget(const char *text, struct agent_options *agent, 
         text = AGENT_PREFETCH_BUDGET_DEFAULT;
     char *end = NULL;
     unsigned long percent = strtoul(text, &end, 10);
-    if (end != text && strcmp(end, "%") == 0 && percent <= 100)
+    if (end != text && string_equal(end, "%") && percent <= 100)
         agent->prefetch_percent = (uint32_t)percent;
     else if (model_quantity_parse_whole(text, &agent->prefetch_bytes) != MODEL_QUANTITY_OK)
         return error_set(error, ERROR_INVALID,

@@ -74,12 +74,12 @@ static bool has_controller(const char *path, const char *name, bool columns)
         char *rest = NULL;
         if (columns) {
             has = has || (sscanf(line, "%63s %d %d %d", found, &hierarchy, &count, &enabled) == 4 &&
-                          strcmp(found, name) == 0 && enabled == 1);
+                          string_equal(found, name) && enabled == 1);
             continue;
         }
         for (char *word = strtok_r(line, " \n", &rest); word != NULL;
              word = strtok_r(NULL, " \n", &rest))
-            has = has || strcmp(word, name) == 0;
+            has = has || string_equal(word, name);
     }
     if (file != NULL)
         (void)fclose(file);

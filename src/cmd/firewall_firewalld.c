@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "firewalls.h"
 #include "network/podnet.h"
 #include "os/file.h"
@@ -67,7 +68,7 @@ static bool files_are_current(const char *host_policy)
         struct error ignored = ERROR_INIT;
         are_current = file_read_optional(firewalld_files[i].path, BUF_LIMIT_BYTES_DEFAULT, &old,
                                          &ignored) == 0 &&
-                      strcmp(buf_text(&old), text != NULL ? text : host_policy) == 0;
+                      string_equal(buf_text(&old), text != NULL ? text : host_policy);
     }
     return are_current;
 }
@@ -133,8 +134,8 @@ static const char *find_temporary_rule(char *runtime, const char *permanent)
         if (word == line)
             zone = find_zone(permanent, word);
         else if (word != NULL && zone != NULL &&
-                 (strcmp(word, "sources:") == 0 || strcmp(word, "services:") == 0 ||
-                  strcmp(word, "ports:") == 0))
+                 (string_equal(word, "sources:") || string_equal(word, "services:") ||
+                  string_equal(word, "ports:")))
             while ((word = strtok_r(NULL, " ", &words)) != NULL)
                 if (!zone_has_word(zone, word))
                     return word;

@@ -8,6 +8,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "network/podnet.h"
 #include "os/file.h"
@@ -33,7 +34,7 @@ int firewall_write(const char *path, const char *text, struct error *error)
     struct stat info;
     const mode_t mode = stat(path, &info) == 0 ? info.st_mode & 0777 : 0644;
     int result = file_read_optional(path, BUF_LIMIT_BYTES_DEFAULT, &old, error);
-    if (result == 0 && strcmp(buf_text(&old), text) != 0)
+    if (result == 0 && !string_equal(buf_text(&old), text))
         result = installation_write(path, text, strlen(text), mode, error) < 0 ? -1 : 1;
     return result;
 }
@@ -50,7 +51,7 @@ int firewall_unlink(const char *path, struct error *error)
 static void need_port(struct firewall_needs *needs, uint16_t number, const char *protocol)
 {
     for (size_t i = 0; i < needs->ports_count; i++)
-        if (needs->ports[i].number == number && strcmp(needs->ports[i].protocol, protocol) == 0)
+        if (needs->ports[i].number == number && string_equal(needs->ports[i].protocol, protocol))
             return;
     ASSERT(needs->ports_count < FIREWALL_PORTS_MAX);
     if (number != 0)

@@ -9,6 +9,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "firewalls.h"
 #include "installation.h"
@@ -40,14 +41,14 @@ static int format_flags(const struct cli_arguments *arguments, struct buf *text,
                 return error_set(error, ERROR_INVALID,
                                  "--%s '%.100s': spaces, quotes and $ are not allowed in " FLAGS,
                                  option->name, value);
-            if (strcmp(option->name, "token-file") == 0)
+            if (string_equal(option->name, "token-file"))
                 value = TOKEN;
             buf_printf(text, "%s--%s%s%s", text->data[text->size_bytes - 1] == '"' ? "" : " ",
                        option->name, option->value != NULL ? " " : "",
                        option->value != NULL ? value : "");
         }
     if (cli_value(arguments, "data-dir") == NULL &&
-        strcmp(saved.data_dir, AGENT_DATA_DIR_DEFAULT) != 0)
+        !string_equal(saved.data_dir, AGENT_DATA_DIR_DEFAULT))
         buf_printf(text, " --data-dir %s", saved.data_dir);
     buf_append_text(text, "\"\n");
     return 0;
@@ -67,7 +68,7 @@ static int write_settings(const struct cli_arguments *arguments, const struct bu
     const char *token = cli_value(arguments, "token-file");
     if (mkdir(SETTINGS, 0755) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cannot create " SETTINGS);
-    if (token != NULL && strcmp(token, TOKEN) != 0 &&
+    if (token != NULL && !string_equal(token, TOKEN) &&
         installation_copy(token, TOKEN, 0600, error) < 0)
         return -1;
     /* An upgrade without options keeps the existing ones. */
@@ -131,7 +132,7 @@ static int write_agent_unit(const struct installation *installation, struct erro
     buf_auto_t unit = BUF_INIT;
     buf_append(&unit, shoal_service, sizeof(shoal_service));
     for (size_t i = 0; i < ARRAY_LENGTH(directories); i++)
-        if (directories[i] != NULL && strcmp(directories[i], AGENT_DATA_DIR_DEFAULT) != 0)
+        if (directories[i] != NULL && !string_equal(directories[i], AGENT_DATA_DIR_DEFAULT))
             buf_printf(&unit, "\n[Unit]\nRequiresMountsFor=%s%s\n",
                        directories[i][0] == '/' ? "" : "/", directories[i]);
     return installation_write(UNIT, unit.data, unit.size_bytes, 0644, error);

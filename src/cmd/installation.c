@@ -11,7 +11,7 @@
 
 #include "agent/agent.h"
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "os/program.h"
 
 #define FLAGS_VARIABLE "SHOAL_AGENT="
@@ -99,7 +99,7 @@ static const char **find_setting(struct installation *installation, const char *
         {"--https-port", &installation->https_port},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(settings); i++)
-        if (strcmp(option, settings[i].option) == 0)
+        if (string_equal(option, settings[i].option))
             return settings[i].setting;
     return NULL;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/backup.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "cmd_internal.h"
 #include "ingress/api_proxy.h"
@@ -16,7 +17,7 @@
 static int drop_removed_option(int argc, char **argv)
 {
     static const char removed[] = "--accept-minority-writes";
-    if (argc < 2 || strcmp(argv[1], "agent") != 0)
+    if (argc < 2 || !string_equal(argv[1], "agent"))
         return argc;
     struct installation saved = {.data_dir = NULL};
     if (installation_read(&saved, &ERROR_INIT) < 0 ||
@@ -26,7 +27,7 @@ static int drop_removed_option(int argc, char **argv)
     fprintf(stderr, "Warning: %s was removed and has no effect; delete it from " FLAGS "\n",
             removed);
     for (int i = kept; i < argc; i++)
-        if (strncmp(argv[i], removed, strlen(removed)) != 0)
+        if (!string_has_prefix(argv[i], removed))
             argv[kept++] = argv[i];
     argv[kept] = NULL;
     return kept;

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd_internal.h"
 
 int transport_create(uv_loop_t *loop, const struct cli_server *server,
@@ -7,7 +8,7 @@ int transport_create(uv_loop_t *loop, const struct cli_server *server,
 {
     if (server->urls_count > 0)
         return transport_https_create(loop, server, ret_transport, error);
-    if (strncmp(server->address, "unix:", 5) == 0)
+    if (string_has_prefix(server->address, "unix:"))
         return transport_unix_create(loop, server, ret_transport, error);
     return error_set(error, ERROR_INVALID,
                      "--server must be unix:PATH, not '%.200s'; to reach another node, use "

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "http/stream.h"
 
@@ -241,7 +242,7 @@ static int add_url(struct cluster *cluster, const char *text, struct error *erro
     struct http_url *url = &cluster->urls[cluster->urls_count++];
     if (http_url_parse(text, url, error) < 0)
         return -1;
-    if (!url->tls || strcmp(url->target, "/") != 0)
+    if (!url->tls || !string_equal(url->target, "/"))
         return error_set(error, ERROR_INVALID,
                          "the server must have the form https://HOST[:PORT], not '%.200s'", text);
     return 0;

@@ -10,6 +10,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "firewalls.h"
 #include "installation.h"
@@ -76,7 +77,7 @@ static int run_uninstall(struct cli *cli, const struct cli_arguments *arguments)
                "Shoal is uninstalled. The node's state, keys and volumes are still in %s.",
                installation.data_dir);
     const char *log_dir = installation.log_dir;
-    if (log_dir == NULL && strcmp(installation.data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
+    if (log_dir == NULL && string_equal(installation.data_dir, AGENT_DATA_DIR_DEFAULT))
         log_dir = AGENT_LOG_DIR_DEFAULT;
     if (log_dir != NULL)
         buf_printf(&message, " Logs are still in %s/{pods,containers,shoal,shoal-audit}.", log_dir);

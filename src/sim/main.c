@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "queue/queue.h"
 #include "registers/trial.h"
 #include "scenario/script.h"
@@ -171,8 +172,8 @@ static int bad_faults(const char *value)
 static bool parse_faults(struct command *command, const char *text)
 {
     uint32_t faults = 0;
-    command->swarm = strcmp(text, "swarm") == 0;
-    if (command->swarm || strcmp(text, "all") == 0 || strcmp(text, "none") == 0) {
+    command->swarm = string_equal(text, "swarm");
+    if (command->swarm || string_equal(text, "all") || string_equal(text, "none")) {
         command->options.faults = text[0] == 'n' ? 0 : SIM_FAULTS_ALL;
         return true;
     }
@@ -409,7 +410,7 @@ int sim_main(int argc, char **argv)
         .swarm = true,
     };
     for (int i = 1; i < argc; i++)
-        if (strcmp(argv[i], "--registers") == 0)
+        if (string_equal(argv[i], "--registers"))
             return trial_main(argc, argv);
     optind = 1;
     for (int id = 0; (id = getopt_long(argc, argv, "", long_options, NULL)) != -1;) {

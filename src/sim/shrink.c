@@ -67,7 +67,7 @@ struct search {
 static size_t kind_bytes(const char *violation)
 {
     static const char numbered[] = "invariant";
-    bool is_numbered = strncmp(violation, numbered, strlen(numbered)) == 0;
+    bool is_numbered = string_has_prefix(violation, numbered);
     return strcspn(violation, is_numbered ? ":" : ":0123456789");
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "dockerfile/dockerfile.h"
 #include "dockerfile/expand.h"
 #include "dockerfile/ignore.h"
@@ -43,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct error error = ERROR_INIT;
     arena_init(&arena, DOCKERFILE_ARENA_BYTES_MAX);
     if (dockerfile_parse((const char *)data, size, &arena, &dockerfile, &error) < 0)
-        ASSERT(strncmp(error.message, "line ", 5) == 0);
+        ASSERT(string_has_prefix(error.message, "line "));
     else
         for (size_t i = 0; i < dockerfile.stages_count; i++)
             for (size_t j = 0; j < dockerfile.stages[i].instructions_count; j++)

@@ -241,8 +241,8 @@ static void parse_reference(const char *text)
         return;
     image_reference_format(&reference, canonical);
     ASSERT(image_reference_parse(canonical, &again, &error) == 0);
-    ASSERT(strcmp(reference.name, again.name) == 0 && strcmp(reference.tag, again.tag) == 0 &&
-           strcmp(reference.digest, again.digest) == 0);
+    ASSERT(string_equal(reference.name, again.name) && string_equal(reference.tag, again.tag) &&
+           string_equal(reference.digest, again.digest));
 }
 
 static void parse_document(char kind, const char *text, size_t size_bytes)

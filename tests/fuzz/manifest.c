@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
@@ -20,7 +21,7 @@ static void expect_same(const void *text, size_t size_bytes, const struct model_
     struct model_issues issues;
     int loaded = model_load(text, size_bytes, NULL, NULL, &objects, &issues);
     ASSERT(loaded == 0 && objects.count == 1);
-    ASSERT(strcmp(objects.items[0].canonical, object->canonical) == 0);
+    ASSERT(string_equal(objects.items[0].canonical, object->canonical));
     model_objects_fini(&objects);
     model_issues_fini(&issues);
 }

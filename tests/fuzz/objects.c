@@ -54,7 +54,7 @@ json_t *steps_parse(const uint8_t *data, size_t size_bytes)
 const struct model_kind_info *step_kind(const json_t *step)
 {
     static struct model_kind_info widget; /* The corpus has its definition. */
-    if (strcmp(field_text(step, "kind"), "Widget") == 0) {
+    if (string_equal(field_text(step, "kind"), "Widget")) {
         widget = model_kind_custom;
         widget.group = "example.com";
         widget.api_version = "example.com/v1";
@@ -63,10 +63,10 @@ const struct model_kind_info *step_kind(const json_t *step)
         return &widget;
     }
     for (int kind = 0; kind < MODEL_GATEWAY_KINDS_COUNT; kind++)
-        if (strcmp(model_gateway_kinds[kind].info.name, field_text(step, "kind")) == 0)
+        if (string_equal(model_gateway_kinds[kind].info.name, field_text(step, "kind")))
             return &model_gateway_kinds[kind].info;
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
-        if (strcmp(model_kind_info((enum model_kind)kind)->name, field_text(step, "kind")) == 0)
+        if (string_equal(model_kind_info((enum model_kind)kind)->name, field_text(step, "kind")))
             return model_kind_info((enum model_kind)kind);
     return NULL;
 }
@@ -118,7 +118,7 @@ static bool target_of(const json_t *step, struct target *ret_target)
     if (kind == NULL)
         return false;
     bool former = kind->legacy_version != NULL &&
-                  strcmp(kind->legacy_version->api_version, field_text(step, "apiVersion")) == 0;
+                  string_equal(kind->legacy_version->api_version, field_text(step, "apiVersion"));
     const char *namespace_name = segment_or(field_text(step, "metadata.namespace"), "default");
     ret_target->kind = kind;
     snprintf(ret_target->collection, URL_BYTES_MAX, "/%s/%s%s%s/%s",
@@ -211,7 +211,7 @@ static void report_usage(const json_t *step, const char *unused)
 
 static void end_pods(const json_t *step, const char *reason)
 {
-    node_end_pods(strcmp(reason, "Completed") == 0, field_text(step, "message"));
+    node_end_pods(string_equal(reason, "Completed"), field_text(step, "message"));
     pass_time(3000);
 }
 
@@ -239,7 +239,7 @@ static const struct {
 static void run_step(json_t *step)
 {
     size_t index = ARRAY_LENGTH(actions) - 1;
-    while (index > 0 && strcmp(actions[index].name, field_text(step, "fuzz")) != 0)
+    while (index > 0 && !string_equal(actions[index].name, field_text(step, "fuzz")))
         index--;
     json_object_del(step, "fuzz");
     actions[index].run(step, actions[index].argument);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
 #include "objects.h"
@@ -141,7 +142,7 @@ static void offer(struct mutation *mutation, const struct site *site, struct cho
     void *at = json_object_iter(site->value);
     for (size_t i = 0; at != NULL && i < 40; i++, at = json_object_iter_next(site->value, at)) {
         const char *key = json_object_iter_key(at);
-        if (site->parent == NULL && (strcmp(key, "kind") == 0 || strcmp(key, "apiVersion") == 0))
+        if (site->parent == NULL && (string_equal(key, "kind") || string_equal(key, "apiVersion")))
             continue;
         offer(mutation,
               &(struct site){json_object_iter_value(at), site->value, key, 0,

@@ -235,7 +235,7 @@ bool __wrap_api_port_authority(void *context, struct buf *text)
 
 static int discard_file(void *context, const struct model_file *file, struct error *error)
 {
-    ASSERT(file->path[0] != '/' && strncmp(file->path, "../", 3) != 0 &&
+    ASSERT(file->path[0] != '/' && !string_has_prefix(file->path, "../") &&
            strstr(file->path, "/../") == NULL);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include "../../src/model/validation/formats.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "objects.h"
 
 /* Absent when the corpus is replayed without libFuzzer. */
@@ -231,7 +232,7 @@ static json_t *variant(json_t *item, uint64_t choice, size_t index)
     json_t *copy = json_deep_copy(item);
     unsigned bit = 3;
     for (void *at = json_object_iter(copy); at != NULL; at = json_object_iter_next(copy, at)) {
-        bool is_name = strcmp(json_object_iter_key(at), "name") == 0;
+        bool is_name = string_equal(json_object_iter_key(at), "name");
         if ((choice >> bit++ % 64 & 1) != 0 || is_name)
             (void)json_object_iter_set_new(copy, at,
                                            variant(json_object_iter_value(at), choice, index));

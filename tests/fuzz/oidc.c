@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "auth/oidc_claims.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jwt/jwt.h"
 
 #define NOW_WALL_MS UINT64_C(1800000000000)
@@ -37,7 +37,7 @@ static void check_user(json_t *settings, const json_t *claims)
         return;
     (void)oidc_claims_predate(claims, NOW_WALL_MS);
     ASSERT(user.role == ACCESS_NONE && user.ends_wall_ms > NOW_WALL_MS);
-    ASSERT(strcmp(user.name, "root") != 0 && strcmp(user.groups, ACCESS_PROVIDER_GROUP) == 0);
+    ASSERT(!string_equal(user.name, "root") && string_equal(user.groups, ACCESS_PROVIDER_GROUP));
     check_name(user.name);
     ACCESS_GROUPS_FOREACH (group, &user)
         if (group != user.groups)

@@ -2,6 +2,7 @@
  * a repository is encrypted here first, so that it gets past the authentication. */
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "format/json_scan.h"
 #include "format/key_file.h"
 #include "format/pack.h"
@@ -25,7 +26,7 @@ static void fuzz_tree(struct bytes input, struct buf *scratch)
     buf_append_bytes(&tree.text, input);
     size_t count = tree_blob_parse(&tree) ? tree.count : 0;
     for (size_t i = 0; i < count && tree_blob_get(&tree, i, &entry); i++) {
-        ASSERT(strchr(entry.name, '/') == NULL && strcmp(entry.name, "..") != 0 &&
+        ASSERT(strchr(entry.name, '/') == NULL && !string_equal(entry.name, "..") &&
                tree_blob_find(&tree, entry.name) == i);
         struct json_cursor attributes = json_scan_array(entry.attributes);
         while (json_scan_next(&attributes, &item))

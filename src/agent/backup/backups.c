@@ -5,7 +5,6 @@
 
 #include "agent_internal.h"
 #include "backup_internal.h"
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "batch.h"

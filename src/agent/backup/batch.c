@@ -237,7 +237,8 @@ static bool add_companion(struct companions *companions, const struct store_obje
     struct batch *batch = companions->batch;
     struct core_backup backup;
     buf_auto_t path = BUF_INIT;
-    if (strcmp(pvc->key, batch_claim(batch)) != 0 && find_backup(batch->agent, pvc->key, &backup) &&
+    if (!string_equal(pvc->key, batch_claim(batch)) &&
+        find_backup(batch->agent, pvc->key, &backup) &&
         model_backup_due(&batch->plan, &backup.record, agent_now().wall_ms) == MODEL_BACKUP_RUN &&
         find_data(batch->agent, pvc->key, &path) &&
         json_object_get(companions->paths, buf_text(&path)) != NULL) {

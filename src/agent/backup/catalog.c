@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
@@ -173,7 +172,7 @@ static size_t find_named(const struct target *target, const char *id)
 static int read_objects(struct operation *operation, struct target *target, struct error *error)
 {
     const char *id = operation->request->backup;
-    bool is_latest = strcmp(id, "latest") == 0;
+    bool is_latest = string_equal(id, "latest");
     if (enter_and_list(target, TARGET_CLUSTER_PATH, error) < 0)
         return -1;
     if (is_latest && target->snapshots.damaged_count > 0)

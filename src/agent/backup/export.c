@@ -7,7 +7,6 @@
 #include "agent_internal.h"
 #include "alerts/alerts.h"
 #include "api/vault.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -58,7 +57,7 @@ static const char *find_reserved(const struct agent *agent, const struct store_o
     const bool has_reserved =
         model_reservation_key(pvc->key, pvc->uid, key) &&
         model_binding_read_volume(KUBE_OF(volume_binding, core_get(agent->core, key)), ret_name);
-    return has_reserved && strcmp(ret_name, own) != 0 ? ret_name : NULL;
+    return has_reserved && !string_equal(ret_name, own) ? ret_name : NULL;
 }
 
 static json_t *describe_volume(const struct agent *agent, const struct store_object *object)

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
@@ -64,7 +63,7 @@ static int download_blob(const struct blobs *blobs, const char *digest, uint64_t
         blobs->peers->blob(blobs->peers->context, &unused, digest, size_bytes, 0, &sink, error);
     digest_take(download.digest, actual);
     digest_free(download.digest);
-    if (result == 0 && strcmp(actual, digest) != 0)
+    if (result == 0 && !string_equal(actual, digest))
         result = error_set(error, ERROR_CORRUPT, "another node sent a damaged copy");
     if (result == 0 && lseek(download.fd, 0, SEEK_SET) == 0)
         return download.fd;
@@ -79,7 +78,7 @@ static int add_blob(struct blobs *blobs, const char *digest, uint64_t size_bytes
     if (!image_digest_is_valid(digest) || blobs->count == BLOBS_MAX)
         return error_set(error, ERROR_CORRUPT, "its manifest is invalid");
     for (size_t i = 0; i < blobs->count; i++)
-        if (strcmp(blobs->digests[i], digest) == 0)
+        if (string_equal(blobs->digests[i], digest))
             return 0;
     if (image_store_blob(blobs->agent->image_store, digest, &fd) != IMAGE_BLOB_COMPLETE || fd < 0) {
         fd_close(fd);

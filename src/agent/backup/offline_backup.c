@@ -222,7 +222,7 @@ static bool note_owner(void *context, const char *name, struct bytes about)
     search->found = true;
     /* A copy that was renamed cannot be mistaken for a PVC's volume. */
     search->has_outdated_volume =
-        manifest.stale && strncmp(name, "pvc-", 4) == 0 && model_uid_parse(name + 4, uid);
+        manifest.stale && string_has_prefix(name, "pvc-") && model_uid_parse(name + 4, uid);
     return !search->has_outdated_volume;
 }
 
@@ -365,7 +365,7 @@ static bool awaits_lost_records(struct disk *disk)
 {
     buf_auto_t mark = BUF_INIT;
     (void)disk_get(disk, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY), &mark, &ERROR_INIT);
-    return strcmp(buf_text(&mark), REPAIRED_MARK) == 0;
+    return string_equal(buf_text(&mark), REPAIRED_MARK);
 }
 
 /* No peer will ever respond if they are all gone, or are waiting themselves. */

@@ -6,6 +6,7 @@
 #include "backup_internal.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "export.h"
 #include "jobs.h"
 #include "model/encoding/json_slice.h"
@@ -130,7 +131,7 @@ int operation_open(void *context, const char *name, const json_t *request,
     struct agent *agent = context;
     const struct operation_type *type = NULL;
     for (size_t i = 0; i < ARRAY_LENGTH(types); i++)
-        if (strcmp(types[i]->name, name) == 0)
+        if (string_equal(types[i]->name, name))
             type = types[i];
     if (type == NULL)
         return error_set(error, ERROR_NOT_FOUND, "unknown operation %.60s", name);

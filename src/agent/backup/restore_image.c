@@ -67,7 +67,7 @@ static int prepare(struct operation *operation, struct error *error)
     if (!image_digest_is_valid(digest))
         return error_set(error, ERROR_INVALID, "the image's digest is invalid");
     bool exists = loaded_find(operation->agent, &reference, &loaded);
-    if (exists && strcmp(loaded.digest, digest) != 0)
+    if (exists && !string_equal(loaded.digest, digest))
         result = "skipped: it exists and differs; `shoal image rm` removes it";
     else if (exists && image_store_has(operation->agent->image_store, &reference, &known))
         result = "unchanged";
@@ -77,7 +77,7 @@ static int prepare(struct operation *operation, struct error *error)
 
 static bool is_needed(const struct operation *operation)
 {
-    return strcmp(operation->result, "restored") == 0;
+    return string_equal(operation->result, "restored");
 }
 
 static int pull(struct operation *operation, struct source *source, struct error *error)

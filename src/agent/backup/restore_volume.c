@@ -2,6 +2,7 @@
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -83,7 +84,7 @@ static bool is_restored(const struct operation *operation, const char *volume)
         model_body_parse(volume_about(operation->agent->options->data_dir, volume, data));
     const char *snapshot = json_string_value(field_at(about, "snapshot"));
     return snapshot != NULL && operation->request->has_snapshot &&
-           strcmp(snapshot, operation->request->snapshot) == 0;
+           string_equal(snapshot, operation->request->snapshot);
 }
 
 static int run(struct operation *operation, struct target *target, struct error *error)

@@ -10,11 +10,11 @@
 #include "api/vault.h"
 #include "base/address_scope.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
@@ -177,7 +177,7 @@ int target_enter(struct target *target, const char *path, bool may_create, struc
     target->repository = NULL;
     if (repository_open(target->storage, &options, &target->repository, error) == 0)
         return 0;
-    if (error->code == ERROR_NOT_FOUND && strcmp(path, TARGET_CLUSTER_PATH) == 0)
+    if (error->code == ERROR_NOT_FOUND && string_equal(path, TARGET_CLUSTER_PATH))
         return error_set(error, ERROR_NOT_FOUND, "%s has no backups%s", target->url,
                          target->url[0] == '/' ? "; is it mounted on this node?"
                                                : "; see `shoal backup configure`");
@@ -240,7 +240,7 @@ bool target_has_tag(const struct repository_snapshot *snapshot, const char *key,
     size_t length = strlen(key);
     for (char *const *tag = snapshot->tags; *tag != NULL; tag++)
         if (strncmp(*tag, key, length) == 0 && (*tag)[length] == '=' &&
-            strcmp(*tag + length + 1, value) == 0)
+            string_equal(*tag + length + 1, value))
             return true;
     return false;
 }

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "build_deadlines.h"
 #include "builds_internal.h"
 #include "model/pod/build_pod.h"
@@ -19,7 +20,7 @@ static bool is_build_pod(const struct model_pod *spec)
 {
     const struct kube_container *container = spec->fields.containers.items[0];
     return spec->fields.containers.count == 1 && spec->fields.init_containers.count == 0 &&
-           strcmp(container->image, MODEL_BUILD_IMAGE) == 0 &&
+           string_equal(container->image, MODEL_BUILD_IMAGE) &&
            container->security_context->seccomp_profile->localhost_profile[0] == '\0';
 }
 
@@ -38,7 +39,7 @@ struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16]
                   "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
                   ", and without a Localhost seccomp profile");
     else if (cluster_wide &&
-             strcmp(podspec->spec.namespace_name, MODEL_BUILD_CLUSTER_NAMESPACE) != 0)
+             !string_equal(podspec->spec.namespace_name, MODEL_BUILD_CLUSTER_NAMESPACE))
         error_set(error, ERROR_INVALID,
                   "a build for the whole cluster needs a Pod in " MODEL_BUILD_CLUSTER_NAMESPACE);
     else

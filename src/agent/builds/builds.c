@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "build_deadlines.h"
 #include "builds_internal.h"
 #include "images/pull_secrets.h"
@@ -95,9 +96,9 @@ static void explain_exit(struct agent_build *build)
                                              : 128 + WTERMSIG(build->wait_status);
     bool is_stopped =
         runtime_pod_status(build->agent->runtime, build->pod_id, &status, &ignored) < 0;
-    if (!is_stopped && strcmp(status.reason, RUNTIME_EVICTED) == 0)
+    if (!is_stopped && string_equal(status.reason, RUNTIME_EVICTED))
         error_set(&build->error, ERROR_LIMIT, "the build's pod was evicted: %s", status.message);
-    else if (!is_stopped && strcmp(status.containers[0].last.reason, "OOMKilled") == 0)
+    else if (!is_stopped && string_equal(status.containers[0].last.reason, "OOMKilled"))
         error_set(&build->error, ERROR_LIMIT, "the build exceeded its memory limit");
     else if (is_stopped || status.terminating)
         error_set(&build->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
@@ -146,7 +147,7 @@ static bool may_start(const struct agent_build *build)
         if (other->state == BUILD_RUNNING &&
             (other->namespace_name == NULL) == (build->namespace_name == NULL))
             share_count(&share, build->namespace_name != NULL &&
-                                    strcmp(other->namespace_name, build->namespace_name) == 0);
+                                    string_equal(other->namespace_name, build->namespace_name));
     return share_allows(SHARED_BUILDERS, share, 1);
 }
 

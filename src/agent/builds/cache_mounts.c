@@ -74,9 +74,9 @@ static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
     struct stat status;
     struct space disk;
     TEXT_FORMAT(namespace_name, "%.*s", (int)strcspn(name, "."), name);
-    bool is_cluster = strcmp(name, CLUSTER_NAME) == 0;
+    bool is_cluster = string_equal(name, CLUSTER_NAME);
     format_name(agent, is_cluster ? NULL : namespace_name, current);
-    return strcmp(name, current) == 0 && (is_cluster || strchr(name, '.') != NULL) &&
+    return string_equal(name, current) && (is_cluster || strchr(name, '.') != NULL) &&
            fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
            (uint64_t)status.st_mtime + UNUSED_S_MAX > agent_now().wall_ms / 1000 &&
            space_of_fd(dir_fd, &disk) == 0 && space_keeps_bytes(&disk, SPACE_PODS, 0);

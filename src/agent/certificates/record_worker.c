@@ -130,7 +130,7 @@ static int update_zone(const struct record_change *change, struct error *error)
     base64_decode(change->provider->data->tsig_secret, &secret_text);
     base64_decode(buf_text(&secret_text), &secret);
     struct name_server server = {
-        .key = {.is_sha512 = strcmp(settings->tsig_algorithm, "hmac-sha512") == 0,
+        .key = {.is_sha512 = string_equal(settings->tsig_algorithm, "hmac-sha512"),
                 .secret = bytes_of_buf(&secret)},
         .now_wall_s = change->request.now_wall_s};
     struct http_url url = {.port = (uint16_t)settings->port};

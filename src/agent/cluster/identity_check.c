@@ -215,7 +215,7 @@ static bool was_rejected(struct agent *agent)
     buf_auto_t value = BUF_INIT;
     struct error ignored = ERROR_INIT;
     return disk_get(agent->disk, DISK_META, bytes_of_string(REJECTED_KEY), &value, &ignored) == 0 &&
-           strcmp(buf_text(&value), format_id(agent, id)) == 0;
+           string_equal(buf_text(&value), format_id(agent, id));
 }
 
 /* Raises the generation above `known`, because peers drop packets from an older generation. This is

@@ -74,7 +74,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
 {
     struct join *join = context;
     const struct error error = explain_port(address, *cause);
-    if (strcmp(join->last_logged, error.message) != 0) {
+    if (!string_equal(join->last_logged, error.message)) {
         agent_warn("joining: %s", error.message);
         TEXT_COPY(join->last_logged, error.message);
     }

@@ -10,6 +10,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
@@ -103,8 +104,8 @@ static size_t fill_taints(const struct agent *agent,
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(stored) && count < WIRE_MEMBER_TAINTS_COUNT_MAX; i++) {
         const json_t *taint = json_array_get(stored, i);
-        if (strcmp(field_text(taint, "key"), MODEL_TAINT_MEMORY_PRESSURE) != 0 &&
-            strcmp(field_text(taint, "key"), MODEL_TAINT_NOT_READY) != 0)
+        if (!string_equal(field_text(taint, "key"), MODEL_TAINT_MEMORY_PRESSURE) &&
+            !string_equal(field_text(taint, "key"), MODEL_TAINT_NOT_READY))
             taints[count++] =
                 (struct wire_taint){.name = bytes_of_string(field_text(taint, "key")),
                                     .value = bytes_of_string(field_text(taint, "value")),
@@ -238,7 +239,7 @@ int labels_add(struct agent *agent, json_t *labels, struct error *error)
     bool adds = false;
     JSON_OBJECT_FOREACH (name, value, labels) {
         const char *old = model_pairs_get(&current->metadata->labels, name);
-        if (old != NULL && strcmp(old, json_text(value)) != 0)
+        if (old != NULL && !string_equal(old, json_text(value)))
             return error_set(error, ERROR_CONFLICT, "the node's label %s is \"%s\", not \"%s\"",
                              name, old, json_text(value));
         adds |= old == NULL;

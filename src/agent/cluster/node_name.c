@@ -96,7 +96,7 @@ static void write_name_file(const char *path, const char *last, const char *firs
 {
     struct stored_names old = {.node = 0};
     read_name_file(path, &old);
-    if (strcmp(old.last, last) == 0 && strcmp(old.first, first) == 0)
+    if (string_equal(old.last, last) && string_equal(old.first, first))
         return;
     const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
@@ -114,7 +114,7 @@ int node_name_restore(struct agent *agent, struct error *error)
     buf_printf(&path, "%s/name", agent->options->data_dir);
     if (names.last[0] == '\0' && names.has_records)
         read_name_file(buf_text(&path), &names);
-    const bool differs = names.last[0] != '\0' && strcmp(names.last, agent->name) != 0;
+    const bool differs = names.last[0] != '\0' && !string_equal(names.last, agent->name);
     if (differs && agent->options->name == NULL) {
         agent_log("the host is named %s, but the node keeps its name %s; use --name to change it",
                   agent->name, names.last);
@@ -126,7 +126,7 @@ int node_name_restore(struct agent *agent, struct error *error)
         if (disk_each(agent->disk, DISK_MEMBERS, note_names, &names, error) < 0)
             return -1;
         /* A rename that ends a name conflict leaves the name to the other node. */
-        if (names.is_shared && strcmp(names.first, names.last) == 0)
+        if (names.is_shared && string_equal(names.first, names.last))
             names.first[0] = '\0';
     }
     TEXT_COPY(agent->cluster->first_name, names.first[0] != '\0' ? names.first : agent->name);
@@ -136,7 +136,7 @@ int node_name_restore(struct agent *agent, struct error *error)
 
 void node_name_check(struct agent *agent)
 {
-    if (strcmp(agent->cluster->first_name, agent->name) != 0)
+    if (!string_equal(agent->cluster->first_name, agent->name))
         return;
     CORE_MEMBERS_FOREACH (member, agent->core) {
         if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
@@ -145,7 +145,7 @@ void node_name_check(struct agent *agent)
         TEXT_FORMAT(agent->cluster->first_name, "%016" PRIx64, agent->identity.id);
         break;
     }
-    if (strcmp(agent->cluster->first_name, agent->name) == 0)
+    if (string_equal(agent->cluster->first_name, agent->name))
         return;
     labels_note_rename(agent);
     labels_report(agent);

@@ -58,7 +58,7 @@ size_t peer_file_list(const struct agent *agent,
     size_t count = 0;
     read_peers(agent, text);
     const char *line = strtok_r(text, "\n", &rest);
-    if (line == NULL || strcmp(line, agent->cluster_id) != 0)
+    if (line == NULL || !string_equal(line, agent->cluster_id))
         return 0;
     while (count < PEER_FILE_PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
         if (address_parse(line, NET_PORT_DEFAULT, &ret_peers[count], &ignored) == 0)
@@ -116,7 +116,7 @@ void peer_file_update(const struct agent *agent)
     if (agent->has_left)
         buf_append_text(&lines, LEFT_LINE);
     read_peers(agent, stored);
-    if (strcmp(stored, buf_text(&lines)) != 0)
+    if (!string_equal(stored, buf_text(&lines)))
         write_peers(agent, &lines);
 }
 
@@ -131,5 +131,5 @@ bool agent_has_peers(const char *data_dir)
     while (fgets(line, sizeof(line), file) != NULL)
         lines_count++;
     (void)fclose(file);
-    return lines_count > 1 && strcmp(line, LEFT_LINE) != 0;
+    return lines_count > 1 && !string_equal(line, LEFT_LINE);
 }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "image_scope.h"
 #include "seal/digest.h"
@@ -145,5 +146,5 @@ int blob_proofs_download(const struct image_source *registry,
     digest_free(download.digest);
     if (result < 0)
         return -1;
-    return strcmp(found, blob->digest) == 0 ? 0 : reject_proof(error);
+    return string_equal(found, blob->digest) ? 0 : reject_proof(error);
 }

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -154,8 +153,8 @@ static struct fetch *find(struct blobs *blobs, const char *origin, const char *d
 {
     struct fetch *fetch = NULL;
     TAILQ_FOREACH (fetch, &blobs->fetches, entry)
-        if (!fetch->ended && strcmp(fetch->digest, digest) == 0 &&
-            strcmp(fetch->origin, origin) == 0)
+        if (!fetch->ended && string_equal(fetch->digest, digest) &&
+            string_equal(fetch->origin, origin))
             return fetch;
     return NULL;
 }
@@ -235,10 +234,10 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     json_auto_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
     bool found = false;
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
-        found = found || strcmp(field_text(layer, "digest"), digest) == 0;
+        found = found || string_equal(field_text(layer, "digest"), digest);
     found = (found && !names_an_image(agent, digest) &&
              !image_blob_is_tree(agent->image_store, digest)) ||
-            strcmp(field_text(manifest, "config.digest"), digest) == 0;
+            string_equal(field_text(manifest, "config.digest"), digest);
     return found;
 }
 

@@ -16,9 +16,10 @@
 
 bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b)
 {
-    return strcmp(a->image, b->image) == 0 && strcmp(a->pinned_digest, b->pinned_digest) == 0 &&
-           strcmp(a->loaded.digest, b->loaded.digest) == 0 && strcmp(a->secrets, b->secrets) == 0 &&
-           (a->source == NULL) == (b->source == NULL) && a->checks_layers == b->checks_layers;
+    return string_equal(a->image, b->image) && string_equal(a->pinned_digest, b->pinned_digest) &&
+           string_equal(a->loaded.digest, b->loaded.digest) &&
+           string_equal(a->secrets, b->secrets) && (a->source == NULL) == (b->source == NULL) &&
+           a->checks_layers == b->checks_layers;
 }
 
 static int pull(struct agent *agent, const char *reference,
@@ -79,7 +80,7 @@ static int pull_and_grant(struct agent *agent, const char *text, struct image_pr
     if ((pinned || from->authorizes) &&
         image_scope_add_origin(data_dir, &known, reference.name, error) < 0)
         return -1;
-    if ((was_public && strcmp(before.id, known.id) == 0) ||
+    if ((was_public && string_equal(before.id, known.id)) ||
         (!from->authorizes && from->secrets[0] == '\0'))
         return 0;
     return image_scope_grant(data_dir, &known, from->secrets, error);
@@ -151,10 +152,10 @@ int fetch_image(struct agent *agent, const struct fetch_request *request,
         check_layers(agent->image_store, request->image, progress);
     if (request->source != NULL)
         return source_receive(agent, request, progress, peer_progress, error);
-    if (strcmp(request->image, MODEL_BUILD_IMAGE) == 0)
+    if (string_equal(request->image, MODEL_BUILD_IMAGE))
         return pause_image_create(agent, error);
     if (loaded[0] != '\0' &&
-        (request->pinned_digest[0] == '\0' || strcmp(request->pinned_digest, loaded) == 0))
+        (request->pinned_digest[0] == '\0' || string_equal(request->pinned_digest, loaded)))
         return fetch_loaded(agent, request, &from, progress, error);
     return fetch_from_registry(agent, request, &from, progress, error);
 }

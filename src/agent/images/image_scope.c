@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "image/digest.h"
@@ -53,7 +52,7 @@ static int deny_owned(const char *namespace_name, struct error *error)
 int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error)
 {
     char owner[IMAGE_NAMESPACE_BYTES_MAX];
-    if (image_namespace_of(reference, owner) && strcmp(owner, namespace_name) != 0)
+    if (image_namespace_of(reference, owner) && !string_equal(owner, namespace_name))
         return deny_owned(namespace_name, error);
     return is_files(reference) && !is_files_of(reference, namespace_name)
                ? deny(namespace_name, error)
@@ -69,7 +68,7 @@ int image_scope_check(const struct image *image, const char *namespace_name, str
     if (image_has_tree(image))
         return error_set(error, ERROR_DENIED, "the image contains the data of a source volume");
     /* If the owner has pushed the image to a registry, that registry decides who may pull it. */
-    if (image_namespace_among(&image->references, owner) && strcmp(owner, namespace_name) != 0 &&
+    if (image_namespace_among(&image->references, owner) && !string_equal(owner, namespace_name) &&
         !image->is_pulled)
         return deny_owned(namespace_name, error);
     for (size_t i = 0; i < image->references.count; i++) {
@@ -84,7 +83,7 @@ int image_scope_check_privileged(const struct image *image, const char *namespac
                                  const char *name, struct error *error)
 {
     char owner[IMAGE_NAMESPACE_BYTES_MAX];
-    if (!image_namespace_among(&image->references, owner) || strcmp(owner, namespace_name) != 0 ||
+    if (!image_namespace_among(&image->references, owner) || !string_equal(owner, namespace_name) ||
         strstr(name, digest_hex(image->manifest_digest)) != NULL)
         return 0;
     return error_set(

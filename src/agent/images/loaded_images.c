@@ -9,7 +9,6 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -50,7 +49,7 @@ static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MA
 
 bool loaded_parse(const struct store_object *object, struct loaded_image *ret_image)
 {
-    if (strncmp(object->key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0)
+    if (!string_has_prefix(object->key, KEY_PREFIX))
         return false;
     const struct kube_loaded_image *stored = KUBE_OF(loaded_image, object);
     const char *name = stored->image, *digest = stored->manifest;
@@ -86,8 +85,8 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     format_key(image_reference_format(&tagged, name), key);
     const struct store_object *object = core_get(agent->core, key);
     return object != NULL && loaded_parse(object, ret_image) &&
-           strcmp(ret_image->name, name) == 0 &&
-           (reference->digest[0] == '\0' || strcmp(reference->digest, ret_image->digest) == 0);
+           string_equal(ret_image->name, name) &&
+           (reference->digest[0] == '\0' || string_equal(reference->digest, ret_image->digest));
 }
 
 void loaded_each_in(struct agent *agent, const char *namespace_name,
@@ -254,7 +253,7 @@ static void announce(struct announcement *announcement, const struct loaded_imag
     if (image_reference_parse(image->name, &reference, &ignored) < 0)
         return;
     if (!loaded_find(announcement->agent, &reference, &before) ||
-        strcmp(before.digest, image->digest) != 0)
+        !string_equal(before.digest, image->digest))
         write_object(announcement, image);
 }
 

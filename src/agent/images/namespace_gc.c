@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "image/store.h"
 #include "images_internal.h"
@@ -44,8 +45,9 @@ struct search {
 static void check_tag(void *context, const struct loaded_image *image)
 {
     struct search *search = context;
-    search->found = search->found || (image->is_tag && strcmp(image->digest, search->digest) == 0 &&
-                                      strcmp(image->name, search->removed_tag) != 0);
+    search->found =
+        search->found || (image->is_tag && string_equal(image->digest, search->digest) &&
+                          !string_equal(image->name, search->removed_tag));
 }
 
 static bool check_text(struct search *search, struct bytes text)
@@ -127,7 +129,7 @@ static bool is_lost(struct agent *agent, const char *name)
            loaded_namespace_exists(agent, namespace_name, NULL) &&
            image_reference_parse(name, &reference, &ignored) == 0 &&
            image_store_has(agent->image_store, &reference, &known) &&
-           strcmp(name, image_namespace_name(namespace_name, search.digest, stored)) == 0 &&
+           string_equal(name, image_namespace_name(namespace_name, search.digest, stored)) &&
            (has_tag(&search, namespace_name) || is_used(&search, namespace_name)) &&
            namespace_images_has_room(agent, namespace_name, known.disk_bytes);
 }
@@ -266,7 +268,7 @@ static bool is_garbage(struct agent *agent, const struct image_summary *image, c
     if (!image_namespace_of(name, namespace_name) ||
         image_reference_parse(name, &reference, &ignored) < 0 ||
         (loaded_find(agent, &reference, &loaded) &&
-         strcmp(loaded.digest, image->manifest_digest) == 0))
+         string_equal(loaded.digest, image->manifest_digest)))
         return false;
     uint64_t unclaimed_ms = note_unclaimed(agent, name, unclaimed);
     if (image->pins_count > 0)

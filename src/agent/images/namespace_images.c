@@ -81,7 +81,7 @@ static bool find_named(struct agent *agent, const char *namespace_name, const ch
 {
     char stored[IMAGE_REFERENCE_BYTES_MAX];
     struct image_reference given;
-    if (namespace_name == NULL || strcmp(name, MODEL_BUILD_IMAGE) == 0 ||
+    if (namespace_name == NULL || string_equal(name, MODEL_BUILD_IMAGE) ||
         image_reference_parse(name, &given, &ERROR_INIT) < 0)
         return false;
     const char *digest = pinned_digest[0] != '\0' ? pinned_digest : given.digest;
@@ -127,7 +127,7 @@ int namespace_images_find(struct agent *agent, const char *namespace_name, const
         return -1;
     bool usable = image_store_has(agent->image_store, &reference, &known);
     if (usable && loaded_find(agent, &reference, &loaded))
-        usable = strcmp(known.manifest_digest, loaded.digest) == 0;
+        usable = string_equal(known.manifest_digest, loaded.digest);
     else if (usable && namespace_name != NULL)
         usable = image_scope_is_usable(agent->options->data_dir, &known, &reference, secrets);
     if (!usable)
@@ -197,7 +197,7 @@ static int add_objects(struct agent *agent, const char *namespace_name, const ch
     memcpy(image.digest, given.digest, sizeof(image.digest));
     bool is_listed = false;
     for (size_t i = 0; i < *count; i++)
-        is_listed = is_listed || strcmp(images[i].digest, image.digest) == 0;
+        is_listed = is_listed || string_equal(images[i].digest, image.digest);
     (void)image_namespace_name(namespace_name, image.digest, image.name);
     if (!is_listed)
         images[(*count)++] = image;
@@ -252,7 +252,7 @@ static void append_tags(const struct listing *listing, const char *digest, struc
 {
     for (size_t i = 0; i < listing->count; i++) {
         struct loaded_image tag = listing->objects[i];
-        if (!tag.is_tag || strcmp(tag.digest, digest) != 0)
+        if (!tag.is_tag || !string_equal(tag.digest, digest))
             continue;
         char *name = strchr(tag.name + strlen(IMAGE_NAMESPACE_PREFIX), '/') + 1;
         replace_in_host(name, '_', ':');

@@ -9,6 +9,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "images_internal.h"
 #include "os/space.h"
 #include "prefetch_list.h"
@@ -137,8 +138,8 @@ static void finish_fetch(struct prefetch *prefetch)
     for (size_t i = 0; i < prefetch->list.count; i++) {
         struct prefetch_image *image = &prefetch->list.images[i];
         if (image->namespace_hash == job->image.namespace_hash &&
-            strcmp(image->name, job->image.name) == 0 &&
-            strcmp(image->digest, job->image.digest) == 0)
+            string_equal(image->name, job->image.name) &&
+            string_equal(image->digest, job->image.digest))
             note_attempt(job, image);
     }
     if (job->failed && !prefetch->agent->closing)
@@ -195,7 +196,7 @@ static void start_removal(struct prefetch *prefetch, const char *manifest_digest
 {
     /* Several namespaces may want the image. */
     for (size_t i = 0; i < prefetch->list.count; i++)
-        if (strcmp(prefetch->list.images[i].manifest_digest, manifest_digest) == 0)
+        if (string_equal(prefetch->list.images[i].manifest_digest, manifest_digest))
             back_off(&prefetch->list.images[i]);
     start(prefetch, JOB_REMOVE, manifest_digest);
 }
@@ -206,7 +207,7 @@ static bool is_listed(const struct prefetch_list *list, const char *manifest_dig
 {
     for (size_t i = 0; i < list->count; i++)
         if (list->images[i].state == PREFETCH_STORED &&
-            strcmp(list->images[i].manifest_digest, manifest_digest) == 0)
+            string_equal(list->images[i].manifest_digest, manifest_digest))
             return true;
     return false;
 }

@@ -86,7 +86,7 @@ static struct prefetch_image *find_or_add(struct prefetch_list *list, const char
         struct prefetch_image *image = &list->images[i];
         if (image->namespace_hash != namespace_hash)
             continue;
-        if (strcmp(image->digest, digest) == 0 && strcmp(image->name, name) == 0)
+        if (string_equal(image->digest, digest) && string_equal(image->name, name))
             return image;
         namespace_count++;
     }

@@ -128,7 +128,7 @@ bool pulls_is_running(const struct agent *agent, const char *image)
 {
     const struct pull *pull = NULL;
     LIST_FOREACH (pull, &agent->images->pulls->running, in_running)
-        if (strcmp(pull->image, image) == 0)
+        if (string_equal(pull->image, image))
             return true;
     return false;
 }

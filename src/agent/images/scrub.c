@@ -3,6 +3,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "fetch.h"
 #include "image/repair.h"
 #include "image/shared_digest.h"
@@ -53,7 +54,7 @@ static int repair_image(struct scrub *scrub, const struct image_summary *image,
     struct fetch_request request = {.image = image->references.items[0], .secrets = ""};
     memcpy(request.pinned_digest, image_shared_digest(known), sizeof(request.pinned_digest));
     jobs_call(agent->jobs, find_loaded, &request);
-    if (!known->is_pulled && strcmp(request.loaded.digest, request.pinned_digest) != 0)
+    if (!known->is_pulled && !string_equal(request.loaded.digest, request.pinned_digest))
         return -1;
     *error = ERROR_INIT;
     return fetch_image(agent, &request, &scrub->progress, &peers, error);

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "api/ingress.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "service/ingress.h"
@@ -48,8 +49,8 @@ static void put_forward_auth(const struct model_ingress *ingress, struct buf *va
         buf_printf(
             value, "%s%s",
             ingress_proxy_backend_key(auth->namespace_name, auth->service, auth->port, backend),
-            strcmp(auth->namespace_name, ingress->namespace_name) != 0 ? INGRESS_PROXY_AUTH_SUFFIX
-                                                                       : "");
+            !string_equal(auth->namespace_name, ingress->namespace_name) ? INGRESS_PROXY_AUTH_SUFFIX
+                                                                         : "");
     buf_append_byte(value, 0);
     ingress_put_string(value, auth->method);
     ingress_put_string(value, auth->response_fields);
@@ -120,7 +121,7 @@ static void put_route(const struct services *services, const struct model_ingres
     const bool is_of_address = options != NULL && route->host[0] == '\0' && route->path[0] == '\0';
     if (!is_of_address &&
         (owner == NULL ||
-         strcmp(owner, options != NULL ? options->owner : ingress->namespace_name) != 0))
+         !string_equal(owner, options != NULL ? options->owner : ingress->namespace_name)))
         return;
     ingress_put_string(value, route->host);
     put_path(route->path, value);
@@ -231,7 +232,7 @@ static void put_challenge(void *context, const char *host, const char *token, co
 static bool is_first_use(const struct model_ingress *ingress, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (strcmp(ingress->certificates[i].secret, ingress->certificates[index].secret) == 0)
+        if (string_equal(ingress->certificates[i].secret, ingress->certificates[index].secret))
             return false;
     return true;
 }

@@ -8,7 +8,6 @@
 #include "agent_internal.h"
 #include "api/api_service.h"
 #include "api/ingress.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -416,7 +415,7 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
         table_entries_of_client(ingress_proxy->agent, (uint32_t)strtoul(name, NULL, 16), frames);
         return;
     }
-    if (strcmp(object, PEERS_OBJECT) == 0) {
+    if (string_equal(object, PEERS_OBJECT)) {
         put_peers(ingress_proxy->agent, frames);
         return;
     }
@@ -439,9 +438,9 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
         services_find(core_services(ingress_proxy->agent->core), namespace_name, slash + 1);
     if (service != NULL)
         put_service_entries(ingress_proxy->agent, service, frames);
-    else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
+    else if (string_equal(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME))
         put_api(ingress_proxy, frames);
-    else if (strcmp(object, DNS_SERVICE_OBJECT) == 0)
+    else if (string_equal(object, DNS_SERVICE_OBJECT))
         table_entries_of_dns_service(dns_ip_of(ingress_proxy->agent), frames);
 }
 
@@ -627,7 +626,7 @@ void ingress_proxy_update_listeners(struct agent *agent)
 static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *namespace_name)
 {
     if (!ingress_proxy->ingresses_stale &&
-        strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
+        !string_equal(ingress_proxy->marked_namespace, namespace_name))
         mark_ingresses(ingress_proxy, &model_kind_ingress, namespace_name);
     TEXT_COPY(ingress_proxy->marked_namespace, namespace_name);
 }

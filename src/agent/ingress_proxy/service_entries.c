@@ -122,7 +122,7 @@ static void send_hosts(const struct service *service, const struct dns_name *nam
         put_address(&records, hosts[i].ip);
         send_ptr(hosts[i].ip, &host, frames);
         if (next != NULL && next->hostname[0] != '\0' &&
-            strcmp(next->hostname, hosts[i].hostname) == 0)
+            string_equal(next->hostname, hosts[i].hostname))
             continue;
         send_name(&host, &records, frames);
         buf_clear(&records);

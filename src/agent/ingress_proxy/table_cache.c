@@ -5,10 +5,10 @@
 
 #include <bsd/sys/queue.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
 #include "ptr_records.h"
@@ -161,7 +161,7 @@ bool table_cache_admit(struct table_cache *cache, const char *name, struct buf *
 {
     struct object *object = TAILQ_FIRST(&cache->marked);
     struct group *group = find_or_add_group(cache, name);
-    ASSERT(object != NULL && strcmp(object->name, name) == 0);
+    ASSERT(object != NULL && string_equal(object->name, name));
     group->size_bytes -= object->frames.size_bytes;
     group->rejected_count -= object->rejected_bytes > 0;
     size_t wanted_bytes = frames->overflowed ? SIZE_MAX : frames->size_bytes;
@@ -264,7 +264,7 @@ void table_cache_set(struct table_cache *cache, const char *name, struct buf *fr
                      struct buf *changes)
 {
     struct object *object = TAILQ_FIRST(&cache->marked);
-    ASSERT(object != NULL && strcmp(object->name, name) == 0);
+    ASSERT(object != NULL && string_equal(object->name, name));
     replace_pointers(cache, &object->frames, frames);
     put_changes(cache, &object->frames, frames, changes);
     buf_fini(&object->frames);

@@ -6,9 +6,9 @@
 #include <sys/param.h>
 
 #include "api/token.h"
-#include "base/ascii.h"
 #include "base/bisect.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 
 /* Further clients of a group count as one. Only administrators can add groups. */
 #define GROUP_CLIENTS_MAX 1024
@@ -43,7 +43,7 @@ static void find_record_client(struct bytes line, char group[static CLIENT_NAME_
     snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
     if (memmem(user.data, user.size_bytes, provider, strlen(provider)) != NULL) {
         snprintf(group, CLIENT_NAME_BYTES, "provider");
-    } else if (name.size_bytes == 0 || strcmp(client, "\"system:anonymous\"") == 0) {
+    } else if (name.size_bytes == 0 || string_equal(client, "\"system:anonymous\"")) {
         name = record_member(line, "\"sourceIPs\":[", ']');
         snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
         snprintf(group, CLIENT_NAME_BYTES, "anonymous");

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "model/kube/shoal.h"
 #include "network/metadata.h"
 #include "network_internal.h"
@@ -17,7 +17,7 @@
 static bool has_metadata_label(const struct agent *agent, const char *key)
 {
     const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
-    return strcmp(model_pairs_text(&metadata->labels, METADATA_LABEL), "allow") == 0;
+    return string_equal(model_pairs_text(&metadata->labels, METADATA_LABEL), "allow");
 }
 
 void metadata_access_changed(struct agent *agent, const char *key)
@@ -27,7 +27,7 @@ void metadata_access_changed(struct agent *agent, const char *key)
     if (allowed == NULL || !string_has_prefix(key, NAMESPACE_KEY_PREFIX))
         return;
     const char *name = key + strlen(NAMESPACE_KEY_PREFIX);
-    const bool is_allowed = strcmp(name, SYSTEM_NAMESPACE) == 0 || has_metadata_label(agent, key);
+    const bool is_allowed = string_equal(name, SYSTEM_NAMESPACE) || has_metadata_label(agent, key);
     /* Most changes stop here, and do not wait for the lock of the pod network. */
     if (is_allowed == (json_object_get(allowed, name) != NULL))
         return;

@@ -9,6 +9,7 @@
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "held_connections.h"
 #include "model/decode/service_range.h"
 #include "network_internal.h"
@@ -309,7 +310,7 @@ static void note_port(struct on_demand *state, const struct service *service, si
         struct on_demand_port *entry = &state->ports[i];
         if (is_entry_of(entry, service, port_index) &&
             memcmp(entry->counted_uid, counted_uid, sizeof(entry->counted_uid)) == 0 &&
-            strcmp(entry->target_key, target_key) == 0) {
+            string_equal(entry->target_key, target_key)) {
             entry->is_stale = false;
             return;
         }
@@ -333,7 +334,7 @@ static void note_service(void *context, const struct service *service, const uin
                          const char *target_key)
 {
     struct on_demand *state = context;
-    if (strcmp(state->visited_namespace, service->namespace_name) != 0)
+    if (!string_equal(state->visited_namespace, service->namespace_name))
         state->visited_count = 0;
     state->visited_namespace = service->namespace_name;
     for (size_t i = 0; i < service->spec->ports_count && state->visited_count < NAMESPACE_PORTS_MAX;

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "floating.h"
 #include "network_internal.h"
 #include "network_watch.h"
@@ -30,7 +31,7 @@ void network_name(const char *data_dir, char name[static PODNET_NAME_BYTES_MAX])
     char path[PATH_MAX];
     if (realpath(data_dir, path) != NULL)
         data_dir = path;
-    if (strcmp(data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
+    if (string_equal(data_dir, AGENT_DATA_DIR_DEFAULT))
         snprintf(name, PODNET_NAME_BYTES_MAX, "%s", PODNET_NAME_DEFAULT);
     else
         snprintf(name, PODNET_NAME_BYTES_MAX, "shoal%08x",

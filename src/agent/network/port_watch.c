@@ -7,8 +7,8 @@
 
 #include "agent_internal.h"
 #include "api/tenants.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/pod.h"
 #include "network/ports.h"
 #include "network_internal.h"
@@ -72,7 +72,7 @@ enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
     if (agent->podnet == NULL ||
         !podnet_find_port_owner(agent->podnet, ip_protocols[protocol], port, owner))
         return API_PORT_FREE;
-    if (strcmp(owner, namespace_name) == 0)
+    if (string_equal(owner, namespace_name))
         return API_PORT_OWN;
     return port_watch_trusts(agent, namespace_name) ? API_PORT_FREE : API_PORT_FOREIGN;
 }

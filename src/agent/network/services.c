@@ -13,6 +13,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "dns/message.h"
 #include "floating.h"
 #include "host_info.h"
@@ -117,7 +118,7 @@ static bool is_outside_pod_network(const struct service_feed *feed,
 static bool is_local(const struct service_feed *feed, const struct service_endpoint *endpoint)
 {
     return endpoint->node == feed->agent->identity.id ||
-           strcmp(endpoint->node_name, feed->agent->name) == 0;
+           string_equal(endpoint->node_name, feed->agent->name);
 }
 
 /* Behind NAT, the node may not reach its own advertised address. */

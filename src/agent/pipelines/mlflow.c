@@ -172,7 +172,7 @@ static bool may_export(const struct mlflow_export *task)
     struct share_usage share = {0};
     for (const struct mlflow_export *other = task->agent->mlflow_exports; other != NULL;
          other = other->next) {
-        if (strcmp(other->progress_key, task->progress_key) == 0)
+        if (string_equal(other->progress_key, task->progress_key))
             return false;
         share_count(&share, model_keys_share_namespace(other->run_key, task->run_key));
     }

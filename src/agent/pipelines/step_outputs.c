@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"

@@ -82,7 +82,7 @@ static void check_target_ports(struct agent *agent, struct agent_pod *pod)
     state->wanted = (struct target_ports){{0}};
     state->failures_count = message.size_bytes > 0 ? state->failures_count + 1 : 0;
     if (state->failures_count % CLOSED_CHECKS_MIN != 0 ||
-        strcmp(state->message, buf_text(&message)) == 0)
+        string_equal(state->message, buf_text(&message)))
         return;
     TEXT_COPY(state->message, buf_text(&message));
     if (runtime_pod_status(agent->runtime, id, &status, &ERROR_INIT) == 0)

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
@@ -47,9 +46,9 @@ static const char *files_dir_of(struct podspec *podspec, const char *name)
     buf_auto_t path = BUF_INIT;
     for (size_t i = 0; i < podspec->spec.volumes_count; i++) {
         const struct model_volume *volume = &podspec->spec.volumes[i];
-        if (volume->kind == MODEL_VOLUME_IMAGE && strcmp(volume->name, name) == 0)
+        if (volume->kind == MODEL_VOLUME_IMAGE && string_equal(volume->name, name))
             return podspec->pod.volumes[i].name;
-        if (volume->kind != MODEL_VOLUME_FILES || strcmp(volume->name, name) != 0)
+        if (volume->kind != MODEL_VOLUME_FILES || !string_equal(volume->name, name))
             continue;
         buf_printf(&path, "%s/" CONFIG_FILES_DATA_LINK, podspec->pod.volumes[i].host_path);
         return (const char *)arena_copy(&podspec->arena, path.data, path.size_bytes).data;
@@ -94,7 +93,7 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
 
 static bool is_enabled(const struct podspec *podspec, const char *key)
 {
-    return strcmp(model_pairs_text(&podspec->spec.annotations, key), "true") == 0;
+    return string_equal(model_pairs_text(&podspec->spec.annotations, key), "true");
 }
 
 /* Replaces `*text` if it has placeholders, and deducts the result from `*left_bytes`. */
@@ -151,7 +150,7 @@ static int expand_templates(struct podspec *podspec, const struct compose_task *
 static bool adds_capability(const struct runtime_container *container, const char *name)
 {
     for (size_t i = 0; i < container->caps_add_count; i++)
-        if (strcmp(container->caps_add[i], name) == 0)
+        if (string_equal(container->caps_add[i], name))
             return true;
     return container->privileged;
 }

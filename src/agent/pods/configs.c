@@ -6,10 +6,10 @@
 
 #include "agent_internal.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "jobs.h"
 #include "model/kind.h"

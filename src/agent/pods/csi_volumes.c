@@ -4,12 +4,12 @@
 
 #include "agent_internal.h"
 #include "api/api.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -162,7 +162,7 @@ static bool is_only_read(const struct model_pod *spec, const char *claim)
 {
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM && !spec->volumes[i].read_only &&
-            strcmp(spec->volumes[i].claim, claim) == 0)
+            string_equal(spec->volumes[i].claim, claim))
             return false;
     return true;
 }
@@ -359,7 +359,7 @@ bool csi_volumes_may_need(struct agent *agent, const char *pod_id)
 {
     if (agent->csi != NULL && csi_has_volumes(agent->csi))
         RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
-            if (strcmp(pod->id, pod_id) == 0)
+            if (string_equal(pod->id, pod_id))
                 return is_driver(pod);
     return false;
 }

@@ -58,7 +58,7 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
         return image_store_has_layers(agent->image_store, &pinned, &known);
     }
     if (request->loaded.digest[0] != '\0')
-        return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
+        return has && string_equal(known.manifest_digest, request->loaded.digest);
     return has && (wanted->policy != KUBE_PULL_POLICY_ALWAYS || !known.is_pulled) &&
            image_scope_is_usable(agent->options->data_dir, &known, reference, request->secrets);
 }

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "configs.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/process.h"
@@ -29,7 +30,7 @@ static bool may_hold_size(const struct kube_container *spec, const char *name)
 {
     for (size_t i = spec->env.count; i > 0; i--) {
         const struct kube_env_var *variable = spec->env.items[i - 1];
-        if (strcmp(variable->name, name) == 0)
+        if (string_equal(variable->name, name))
             return variable->value_from->resource_field_ref->is_set ||
                    strstr(variable->value, "$(") != NULL;
     }

@@ -72,8 +72,8 @@ static void update_advance(struct agent *agent, struct update_fetch *update, str
     if (wait.reason[0] == '\0')
         pulls_describe(&update->pod, &wait);
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (wait.reason[0] != '\0' && strcmp(wait.reason, "Pulling") != 0 &&
-        strcmp(wait.reason, "ContainerCreating") != 0) {
+    if (wait.reason[0] != '\0' && !string_equal(wait.reason, "Pulling") &&
+        !string_equal(wait.reason, "ContainerCreating")) {
         update->failure = wait;
         update->failure_until_boot_ms = now_boot_ms + FAILURE_SHOWN_MS;
     }

@@ -71,7 +71,7 @@ static struct deferred *defer_status(struct agent *agent, const struct agent_pod
 static void report_waiting(struct agent *agent, struct agent_pod *pod, const char *reason,
                            const char *message)
 {
-    if (strcmp(pod->reason, reason) == 0 && strcmp(pod->message, message) == 0)
+    if (string_equal(pod->reason, reason) && string_equal(pod->message, message))
         return;
     TEXT_COPY(pod->reason, reason);
     TEXT_COPY(pod->message, message);
@@ -500,8 +500,8 @@ static void retry_blocked_pods(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     while ((pod = pods_next(agent, pod)) != NULL)
-        if (pod->state == AGENT_POD_WAITING && (strcmp(pod->reason, WRITERS_REASON) == 0 ||
-                                                strcmp(pod->reason, DEVICES_WAIT_REASON) == 0))
+        if (pod->state == AGENT_POD_WAITING && (string_equal(pod->reason, WRITERS_REASON) ||
+                                                string_equal(pod->reason, DEVICES_WAIT_REASON)))
             pods_enqueue(agent, pod);
     /* Start the pods later, because the runtime keeps a removed pod's ID reserved until this
      * callback returns. */

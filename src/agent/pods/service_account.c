@@ -6,7 +6,6 @@
 #include "agent_internal.h"
 #include "api/token.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -128,7 +127,7 @@ json_t *service_account_token(struct agent *agent, const struct model_pod *spec,
                                         .audiences = audiences,
                                         .issued_wall_s = issued_wall_s,
                                         .expires_wall_s = issued_wall_s + ttl_s};
-    if (account == NULL && strcmp(spec->fields.service_account_name, "default") != 0) {
+    if (account == NULL && !string_equal(spec->fields.service_account_name, "default")) {
         error_set(error, ERROR_NOT_FOUND, "serviceaccount \"%s\" not found",
                   spec->fields.service_account_name);
         return NULL;
@@ -163,7 +162,7 @@ bool service_account_read(struct agent *agent, const struct model_pod *spec,
     bool is_token = string_has_prefix(name, MODEL_CONFIG_TOKENS);
     if (is_token)
         put_token(agent, spec, place, name, configs);
-    else if (strcmp(name, CA_OBJECT) == 0)
+    else if (string_equal(name, CA_OBJECT))
         put_authority(agent, configs);
     else
         return false;

@@ -30,7 +30,7 @@ static uint32_t shares_of(const struct agent_options *options, const char *kind)
 {
     uint32_t shares = 1;
     for (size_t i = 0; i < options->shared_kinds_count; i++)
-        if (strcmp(options->shared_kinds[i].name, kind) == 0)
+        if (string_equal(options->shared_kinds[i].name, kind))
             shares = options->shared_kinds[i].shares;
     return shares;
 }
@@ -144,7 +144,7 @@ bool devices_replace(struct agent *agent, const struct device_table *table)
     device_plugins_publish(agent->devices->plugins, &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &after);
-    if (strcmp(buf_text(&before), buf_text(&after)) == 0)
+    if (string_equal(buf_text(&before), buf_text(&after)))
         return is_first_check;
     log_devices(&after);
     return true;

@@ -64,7 +64,7 @@ bool pod_status_is_rejection(const char *reason)
         "CreateContainerConfigError", "CreateContainerError", "ErrImageNeverPull", "ErrImagePull",
         "FailedCreatePodSandBox",     "ImagePullBackOff",     "InvalidImageName",  "StartError"};
     for (size_t i = 0; i < ARRAY_LENGTH(rejections); i++)
-        if (strcmp(reason, rejections[i]) == 0)
+        if (string_equal(reason, rejections[i]))
             return true;
     return false;
 }
@@ -97,7 +97,7 @@ static enum wire_assignment_state state_of(const struct runtime_status *status)
         return WIRE_ASSIGNMENT_STATE_FAILED;
     bool waiting = false;
     for (size_t i = 0; i < status->containers_count; i++)
-        waiting = waiting || strcmp(status->containers[i].reason, "CrashLoopBackOff") == 0;
+        waiting = waiting || string_equal(status->containers[i].reason, "CrashLoopBackOff");
     if (waiting)
         return WIRE_ASSIGNMENT_STATE_WAITING;
     return status->phase == RUNTIME_PHASE_RUNNING ? WIRE_ASSIGNMENT_STATE_RUNNING

@@ -6,7 +6,6 @@
 
 #include <netinet/in.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -76,7 +75,7 @@ void podspec_add_variables(struct podspec *podspec, const struct model_pair *var
 static bool has_mount_at(struct kube_volume_mount_list mounts, const char *path, bool or_below)
 {
     KUBE_FOREACH (mount, mounts)
-        if (strcmp(mount->mount_path, path) == 0 ||
+        if (string_equal(mount->mount_path, path) ||
             (or_below && string_has_prefix(mount->mount_path, path) &&
              mount->mount_path[strlen(path)] == '/'))
             return true;
@@ -127,7 +126,7 @@ static uint32_t idle_connection_ms_of(const struct model_pod *spec)
     const char *finishes = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FINISH_REQUESTS);
     const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_IDLE_CONNECTION);
     const unsigned long long seconds = text != NULL ? strtoull(text, NULL, 10) : 0;
-    if (finishes == NULL || strcmp(finishes, "true") != 0)
+    if (finishes == NULL || !string_equal(finishes, "true"))
         return 0;
     return podspec_ms(seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX
                           ? (uint32_t)seconds

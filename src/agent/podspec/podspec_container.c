@@ -1,9 +1,9 @@
 /* Translates a container, with its probes and mounts, into the runtime's description of it. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/integer.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/process.h"
 #include "model/pod/user.h"
@@ -252,7 +252,7 @@ static int build_process(struct podspec *podspec, const struct kube_container *s
 static void set_variable(struct runtime_env *env, size_t *count, const struct runtime_env *variable)
 {
     size_t at = 0;
-    while (at < *count && strcmp(env[at].name, variable->name) != 0)
+    while (at < *count && !string_equal(env[at].name, variable->name))
         at++;
     env[at] = *variable;
     *count += at == *count;

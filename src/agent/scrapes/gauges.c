@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/types.h"
 
 #define BLANKS " \t"
@@ -91,7 +92,7 @@ static bool selects_series(const struct kube_label_selector *selector, const jso
 {
     KUBE_FOREACH (pair, selector->match_labels) {
         const char *value = json_string_value(json_object_get(labels, pair.key));
-        if (value == NULL || strcmp(value, pair.value) != 0)
+        if (value == NULL || !string_equal(value, pair.value))
             return false;
     }
     KUBE_FOREACH (term, selector->match_expressions) {
@@ -117,7 +118,7 @@ static void take_line(struct gauges *gauges, struct gauge *gauge, const char *li
     const char *name = gauge->identifier->name;
     const char *type = after_word(after_word(after_word(line, "#"), "TYPE"), name);
     const char *series = after_word(line, name);
-    if (type != NULL && strncmp(type, "gauge", 5) != 0 && strncmp(type, "untyped", 7) != 0)
+    if (type != NULL && !string_has_prefix(type, "gauge") && !string_has_prefix(type, "untyped"))
         gauge->is_invalid = true;
     if (series == NULL)
         return;

@@ -117,7 +117,7 @@ static bool read_endpoint(const struct model_pod *spec, uint16_t *ret_port,
     const char *number = model_pairs_get(&spec->annotations, "prometheus.io/port");
     const char *path = model_pairs_get(&spec->annotations, "prometheus.io/path");
     char *end = NULL;
-    if (spec->fields.host_network || enabled == NULL || strcmp(enabled, "true") != 0 ||
+    if (spec->fields.host_network || enabled == NULL || !string_equal(enabled, "true") ||
         number == NULL)
         return false;
     const long port = strtol(number, &end, 10);

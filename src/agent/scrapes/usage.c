@@ -6,6 +6,7 @@
 #include "api/history.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "ingress_proxy/request_rates.h"
 #include "model/object/scale_decision.h"
@@ -121,8 +122,8 @@ static const struct runtime_container *find_gpu_container(const struct agent *ag
                                                           const char *pod_id, const char *name)
 {
     RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
-        for (size_t i = 0; i < pod->containers_count && strcmp(pod->id, pod_id) == 0; i++)
-            if (strcmp(pod->containers[i].name, name) == 0)
+        for (size_t i = 0; i < pod->containers_count && string_equal(pod->id, pod_id); i++)
+            if (string_equal(pod->containers[i].name, name))
                 return &pod->containers[i];
     return NULL;
 }

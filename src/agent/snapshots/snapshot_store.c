@@ -196,7 +196,7 @@ int snapshot_store_update(const struct snapshot_store *store, const struct captu
 static const char *find_id(const struct session *session, const char *id, struct error *error)
 {
     for (size_t i = session->snapshots.count; i > 0; i--)
-        if (strncmp(session->snapshots.items[i - 1].id, id, strlen(id)) == 0)
+        if (string_has_prefix(session->snapshots.items[i - 1].id, id))
             return session->snapshots.items[i - 1].id;
     error_set(error, ERROR_NOT_FOUND, "no such snapshot");
     return NULL;

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "jobs.h"
 #include "model/object/key_namespace.h"
 #include "snapshots_internal.h"
@@ -56,7 +57,7 @@ static bool may_run(const struct snapshots *snapshots, const struct snapshot_tas
     TAILQ_FOREACH (other, &snapshots->tasks, in_snapshots) {
         if (!other->is_running)
             continue;
-        if (strcmp(other->volume, task->volume) == 0)
+        if (string_equal(other->volume, task->volume))
             return false;
         share_count(&share, model_keys_share_namespace(other->claim_key, task->claim_key));
     }

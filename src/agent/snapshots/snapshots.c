@@ -140,8 +140,8 @@ static struct schedule *schedule_of(struct agent *agent, const struct bound_pvc 
 {
     struct schedule *schedule;
     LIST_FOREACH (schedule, &agent->snapshots->schedules, in_snapshots)
-        if (strcmp(schedule->claim_key, bound->claim.key) == 0 &&
-            strcmp(schedule->task.volume, bound->binding.volume) == 0)
+        if (string_equal(schedule->claim_key, bound->claim.key) &&
+            string_equal(schedule->task.volume, bound->binding.volume))
             return schedule;
     schedule = MEM_NEW(struct schedule);
     *schedule = (struct schedule){.agent = agent,

@@ -80,7 +80,7 @@ static struct suspect *suspect_of(const struct trail_subject *subject)
     bool has_crashed = false;
     for (size_t i = 0; i < SUSPECTS_MAX; i++) {
         const struct trail_subject *known = &table->suspects[i].subject;
-        if (strcmp(known->key, subject->key) != 0)
+        if (!string_equal(known->key, subject->key))
             continue;
         if (known->hlc == subject->hlc && known->node == subject->node)
             return &table->suspects[i];
@@ -193,7 +193,7 @@ static bool other_thread_works(void)
             const char *name = entries + at + offsetof(struct dirent64, d_name);
             memcpy(&entry_bytes, entries + at + offsetof(struct dirent64, d_reclen),
                    sizeof(entry_bytes));
-            works = name[0] != '.' && strcmp(name, self) != 0 &&
+            works = name[0] != '.' && !string_equal(name, self) &&
                     strchr("RD", thread_state(name)) != NULL;
             at += entry_bytes;
         }

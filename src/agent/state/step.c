@@ -292,7 +292,7 @@ static bool is_reported(const struct agent *agent, const struct core_problem *pr
     struct core_problem last = core_problem(agent->core, problem->reason);
     for (size_t i = 0; i < agent->stepper->deferred_count; i++) {
         const struct deferred *deferred = &agent->stepper->deferred[i];
-        if (deferred->kind == EVENT_PROBLEM && strcmp(deferred->problem.reason, last.reason) == 0)
+        if (deferred->kind == EVENT_PROBLEM && string_equal(deferred->problem.reason, last.reason))
             last = deferred->problem;
     }
     return core_problem_equal(&last, problem);

@@ -58,7 +58,7 @@ static const char *choose_container(const struct podspec *podspec)
     if (name == NULL)
         return spec->fields.containers.items[0]->name;
     for (size_t i = 0; i < spec->all_containers.count; i++)
-        if (strcmp(podspec->spec.all_containers.items[i]->name, name) == 0)
+        if (string_equal(podspec->spec.all_containers.items[i]->name, name))
             return name;
     return NULL;
 }
@@ -285,7 +285,7 @@ bool capture_hooks_are_running(const struct agent *agent, const char *namespace_
 {
     const struct capture_hooks *hooks;
     LIST_FOREACH (hooks, &agent->volumes->capture_hooks, in_volumes)
-        if (hooks->exec != NULL && strcmp(hooks->running->namespace_name, namespace_name) == 0)
+        if (hooks->exec != NULL && string_equal(hooks->running->namespace_name, namespace_name))
             return true;
     return false;
 }

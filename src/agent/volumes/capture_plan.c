@@ -3,6 +3,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture_hooks.h"
 #include "capture_internal.h"
 #include "model/object/key_namespace.h"
@@ -24,7 +25,7 @@ struct group {
 static bool has_path(const char *const *paths, size_t count, const char *path)
 {
     for (size_t i = 0; i < count; i++)
-        if (strcmp(paths[i], path) == 0)
+        if (string_equal(paths[i], path))
             return true;
     return false;
 }

@@ -39,7 +39,7 @@ static void forget_stage(struct agent *agent, const char *claim_key, enum captur
 {
     struct capture_failure *failure, *next;
     LIST_FOREACH_SAFE(failure, &agent->volumes->capture_failures, in_volumes, next)
-    if (failure->stage == stage && strcmp(failure->claim_key, claim_key) == 0)
+    if (failure->stage == stage && string_equal(failure->claim_key, claim_key))
         forget(failure);
 }
 

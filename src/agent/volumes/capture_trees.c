@@ -4,6 +4,7 @@
 #include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "capture_internal.h"
 #include "dirtree/mirror.h"
 #include "jobs.h"
@@ -47,8 +48,8 @@ int capture_source_find(const struct agent *agent, struct capture_source *source
 
 bool capture_tree_mirrors(const struct capture_tree *tree, const struct capture_source *source)
 {
-    return strcmp(tree->source.claim_key, source->claim_key) == 0 &&
-           strcmp(tree->source.path, source->path) == 0 &&
+    return string_equal(tree->source.claim_key, source->claim_key) &&
+           string_equal(tree->source.path, source->path) &&
            tree->source.filesystem_id == source->filesystem_id;
 }
 
@@ -162,7 +163,7 @@ bool captures_remove_mirrors(struct agent *agent, const char *claim_key)
     struct capture_tree *tree;
     bool are_gone = true;
     LIST_FOREACH (tree, &captures->trees, in_captures)
-        if (!tree->is_exclusive && strcmp(tree->source.claim_key, claim_key) == 0) {
+        if (!tree->is_exclusive && string_equal(tree->source.claim_key, claim_key)) {
             tree->keep_boot_ms = 0;
             are_gone = false;
         }

@@ -46,7 +46,7 @@ static struct conversion *find_conversion(const struct agent *agent, const char 
 {
     struct conversion *conversion;
     LIST_FOREACH (conversion, &agent->volumes->conversions, in_volumes)
-        if (claim_key != NULL ? strcmp(conversion->volume.pvc, claim_key) == 0
+        if (claim_key != NULL ? string_equal(conversion->volume.pvc, claim_key)
                               : conversion->retry_boot_ms == 0)
             break;
     return conversion;
@@ -89,7 +89,7 @@ static bool is_still_wanted(const struct conversion *conversion)
     struct pvc_storage storage;
     buf_auto_t path = BUF_INIT;
     return is_convertible(conversion->agent, conversion->volume.pvc, &bound, &path) &&
-           strcmp(bound.binding.volume, conversion->volume.name) == 0 &&
+           string_equal(bound.binding.volume, conversion->volume.name) &&
            bound.binding.epoch == conversion->epoch &&
            pvc_storage_read(conversion->agent, conversion->volume.pvc, &storage) &&
            storage.plan.conversion != MODEL_CONVERSION_NEVER;
@@ -121,7 +121,7 @@ static void check_pods(struct agent *agent, struct conversion *conversion)
         for (size_t i = 0; i < pod->volumes_count && pod->restart_policy != RUNTIME_RESTART_ALWAYS;
              i++)
             if (pod->volumes[i].host_path != NULL &&
-                strcmp(pod->volumes[i].host_path, buf_text(&conversion->path)) == 0)
+                string_equal(pod->volumes[i].host_path, buf_text(&conversion->path)))
                 error_set(&conversion->error, ERROR_UNAVAILABLE,
                           "pod %s uses it, and must first run to completion", pod->name);
 }

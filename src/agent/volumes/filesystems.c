@@ -74,7 +74,7 @@ static bool read_storage(const struct filesystems_pass *pass, struct pvc_storage
     struct bound_pvc bound;
     return !agent->closing && pvc_find(agent, pass->manifest.pvc, &bound) &&
            bound.binding.node == agent->identity.id &&
-           strcmp(bound.binding.volume, pass->name) == 0 &&
+           string_equal(bound.binding.volume, pass->name) &&
            pvc_storage_read(agent, pass->manifest.pvc, ret_storage);
 }
 
@@ -269,7 +269,7 @@ static void report_directories(struct agent *agent, const struct filesystems_pas
     else if (pass->directories_count > 0)
         buf_printf(&message, "Annotate it with " MODEL_VOLUME_FILESYSTEM "=dedicated, which "
                              "restarts its pods once");
-    if (pass->directories_count > 0 && strcmp(warned, pass->directory_pvc) != 0)
+    if (pass->directories_count > 0 && !string_equal(warned, pass->directory_pvc))
         pvc_warn(agent, pass->directory_pvc, "VolumeInDirectory", buf_text(&message));
     snprintf(warned, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", MODEL_KEY_TEXT_BYTES_MAX - 1,
              pass->directory_pvc);

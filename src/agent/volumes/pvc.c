@@ -7,6 +7,7 @@
 #include "api/api.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/labels.h"
 #include "host_info.h"
 #include "model/admission/pod_security.h"
@@ -75,7 +76,7 @@ bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
     char own[MODEL_NAME_CHARS_MAX + 1];
     const struct instant now = agent_now();
     model_binding_volume_name(bound->binding.claim_uid, own);
-    if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
+    if (bound->binding.node != agent->identity.id || !string_equal(bound->binding.volume, own))
         return false;
     /* Check that the binding is older than the state load. The clock may have been changed since,
      * so compare using both its reading at the load and its reading now. */
@@ -142,10 +143,10 @@ int pvc_check_owner(const struct agent *agent, const char *claim_key,
     char own[MODEL_NAME_CHARS_MAX + 1];
     struct volume_manifest manifest;
     model_binding_volume_name(claim_uid, own);
-    if (strcmp(volume, own) != 0)
+    if (!string_equal(volume, own))
         return 0;
     volume_manifest_read(agent->options->data_dir, volume, &manifest);
-    if (manifest.pvc[0] == '\0' || strcmp(manifest.pvc, claim_key) == 0)
+    if (manifest.pvc[0] == '\0' || string_equal(manifest.pvc, claim_key))
         return 0;
     return error_set(error, ERROR_DENIED,
                      "volume %s holds the data of another claim; delete this claim to get a new "
@@ -172,7 +173,7 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     } else if (volume_find(agent->options->data_dir, binding->volume, &path)) {
         /* The PVC's own volume, or one retained from an earlier PVC. */
         text = json_string(buf_text(&path));
-    } else if (strcmp(binding->volume, own) != 0) {
+    } else if (!string_equal(binding->volume, own)) {
         text = pvc_static_volume_data(agent, binding->volume, error);
         if (text == NULL && error->code == ERROR_NONE)
             error_set(error, ERROR_NOT_FOUND,

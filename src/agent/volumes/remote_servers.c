@@ -52,7 +52,7 @@ static struct server *entry_of(struct remote_servers *servers, const char *name)
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         struct server *server = &servers->servers[i];
         bool is_old = server->resolve == NULL && server->until_boot_ms <= now_boot_ms;
-        if (strcmp(server->name, name) == 0 && !is_old)
+        if (string_equal(server->name, name) && !is_old)
             return server;
         if (is_old && free_one == NULL)
             free_one = server;
@@ -71,7 +71,7 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
     struct address address;
     struct error ignored = ERROR_INIT;
     if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||
-        (strcmp(rest, "svc") != 0 && strcmp(rest, "svc." CLUSTER_DOMAIN) != 0) ||
+        (!string_equal(rest, "svc") && !string_equal(rest, "svc." CLUSTER_DOMAIN)) ||
         !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service))
         return false;
     const struct store_object *object = core_get(agent->core, model_key_format(&key, key_text));

@@ -35,7 +35,7 @@ static bool is_of_pvc(const struct replica *replica, const char *claim_key,
                       const uint8_t claim_uid[static 16])
 {
     uint8_t uid[16];
-    return replica->volume[0] != '\0' && strcmp(replica->pvc, claim_key) == 0 &&
+    return replica->volume[0] != '\0' && string_equal(replica->pvc, claim_key) &&
            model_uid_parse(replica->uid, uid) && memcmp(uid, claim_uid, sizeof(uid)) == 0;
 }
 
@@ -108,7 +108,7 @@ static bool may_demote(struct replica_job *job, struct volume_inquiry *ret_inqui
 {
     if (job->review_lock != NULL && volume_facts_assess(job->agent, job->volume, ret_inquiry) &&
         ret_inquiry->verdict.is_displaced && !ret_inquiry->facts.in_use)
-        return strcmp(ret_inquiry->manifest.pvc, job->claim_key) == 0 &&
+        return string_equal(ret_inquiry->manifest.pvc, job->claim_key) &&
                volume_may_demote(&ret_inquiry->manifest, &ret_inquiry->facts);
     error_set(&job->error, ERROR_UNAVAILABLE, "the former volume is not released yet");
     return false;
@@ -228,7 +228,7 @@ static void cancel_transfers(struct agent *agent, const struct replica_task *tas
     for (struct replica_job *job = LIST_FIRST(&agent->volumes->replica_jobs), *next; job != NULL;
          job = next) {
         next = LIST_NEXT(job, link);
-        if (task != NULL && (strcmp(job->claim_key, task->claim_key) != 0 ||
+        if (task != NULL && (!string_equal(job->claim_key, task->claim_key) ||
                              memcmp(job->task.claim_uid, task->claim_uid, 16) != 0))
             continue;
         if (job->transfer != NULL)

@@ -40,9 +40,9 @@ static bool is_restore_of(const struct volume_manifest *manifest,
 {
     char uid[MODEL_UID_TEXT_BYTES];
     struct model_key source, target;
-    return strcmp(manifest->restore_of, model_uid_format(wanted->pvc_uid, uid)) == 0 &&
+    return string_equal(manifest->restore_of, model_uid_format(wanted->pvc_uid, uid)) &&
            model_key_parse(manifest->pvc, &source) && model_key_parse(wanted->pvc, &target) &&
-           strcmp(source.namespace_name, target.namespace_name) == 0;
+           string_equal(source.namespace_name, target.namespace_name);
 }
 
 static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
@@ -57,7 +57,7 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
         return error_set(error, ERROR_UNAVAILABLE,
                          "an object related to the volume is quarantined; see `shoal status`");
     enum volume_state state = ret_inquiry->verdict.state;
-    if (wanted->exchange && (state != VOLUME_BOUND || strcmp(wanted->volume, wanted->name) == 0))
+    if (wanted->exchange && (state != VOLUME_BOUND || string_equal(wanted->volume, wanted->name)))
         return error_set(error, ERROR_CONFLICT, "volume %s is not bound to another PVC",
                          wanted->volume);
     if (wanted->exchange && !is_restore_of(&ret_inquiry->manifest, wanted))
@@ -93,7 +93,7 @@ static void rename_volume(struct adoption *adoption, const struct volume_manifes
     model_uid_format(wanted->pvc_uid, manifest.uid);
     memcpy(manifest.size, old->size, sizeof(manifest.size));
     /* The volume stops being temporary when another PVC takes it. */
-    if (strcmp(manifest.pvc, old->pvc) == 0 && strcmp(manifest.uid, old->uid) == 0)
+    if (string_equal(manifest.pvc, old->pvc) && string_equal(manifest.uid, old->uid))
         memcpy(manifest.restore_of, old->restore_of, sizeof(manifest.restore_of));
     if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
         (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
@@ -185,7 +185,7 @@ static void on_assignment_ended(void *context)
     const struct volume_event event = {.kind = VOLUME_REPLACED, .claim_key = wanted->pvc};
     if (wanted->is_bound_here && !agent->closing)
         agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
-    if (assigned && adoption->released && strcmp(wanted->volume, wanted->name) != 0)
+    if (assigned && adoption->released && !string_equal(wanted->volume, wanted->name))
         delete_old_volume(agent, wanted->volume);
     volume_review_soon(agent);
     adoption->done(adoption->user, assigned ? NULL : &adoption->error);

@@ -195,11 +195,11 @@ static bool may_start(const struct agent *agent, const struct store_object *clai
     const struct clone *clone;
     size_t count = 0;
     LIST_FOREACH (clone, &agent->volumes->clones, in_volumes) {
-        if (strcmp(clone->claim, claim->key) == 0 &&
+        if (string_equal(clone->claim, claim->key) &&
             memcmp(clone->claim_uid, claim->uid, sizeof(claim->uid)) == 0)
             return false;
         count += clone->retry_boot_ms == 0 &&
-                 strcmp(clone->key.namespace_name, key->namespace_name) == 0;
+                 string_equal(clone->key.namespace_name, key->namespace_name);
     }
     return count < CLONES_PER_NAMESPACE_MAX;
 }

@@ -55,9 +55,9 @@ static bool holds(const struct agent *agent, const struct volume_inquiry *inquir
     const char *owner = inquiry->manifest.pvc;
     model_binding_volume_name(bound->binding.claim_uid, own);
     return bound->binding.node == agent->identity.id &&
-           strcmp(bound->binding.volume, inquiry->name) == 0 &&
-           (strcmp(own, inquiry->name) != 0 || owner[0] == '\0' ||
-            strcmp(owner, bound->claim.key) == 0);
+           string_equal(bound->binding.volume, inquiry->name) &&
+           (!string_equal(own, inquiry->name) || owner[0] == '\0' ||
+            string_equal(owner, bound->claim.key));
 }
 
 static void name_holder(struct volume_manifest *manifest, const struct store_object *claim)
@@ -81,7 +81,7 @@ static void find_holder(const struct agent *agent, struct volume_inquiry *inquir
                           model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
         if (is_found)
             break;
-        is_found = strcmp(KUBE_OF(volume_binding, object)->spec->volume, inquiry->name) == 0 &&
+        is_found = string_equal(KUBE_OF(volume_binding, object)->spec->volume, inquiry->name) &&
                    pvc_of_binding(agent, object, &holder) && holds(agent, inquiry, &holder);
     }
     if (is_found)
@@ -100,7 +100,7 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
         return;
     const struct store_object *claim = core_get(agent->core, key);
     bool is_bound = pvc_find(agent, key, &bound);
-    bool names_volume = is_bound && strcmp(bound.binding.volume, inquiry->name) == 0;
+    bool names_volume = is_bound && string_equal(bound.binding.volume, inquiry->name);
     facts->pvc.deleted = core_is_deleted(agent->core, key, uid);
     facts->pvc.exists =
         names_volume || (claim != NULL && memcmp(claim->uid, uid, sizeof(uid)) == 0);

@@ -67,7 +67,7 @@ static void reserve_and_stop(void *owner, void *context)
     RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
         for (size_t i = 0; i < pod->volumes_count; i++)
             if (pod->volumes[i].host_path != NULL && pod->grace_ms >= user->grace_ms &&
-                strcmp(pod->volumes[i].host_path, buf_text(&path)) == 0) {
+                string_equal(pod->volumes[i].host_path, buf_text(&path))) {
                 TEXT_COPY(user->name, pod->name);
                 user->grace_ms = pod->grace_ms;
             }
@@ -114,7 +114,7 @@ static bool has_reservation(const struct agent *agent, const char *claim_key, bo
 {
     const struct volume_reservation *reservation;
     LIST_FOREACH (reservation, &agent->volumes->reservations, link)
-        if (strcmp(reservation->assignment->pvc, claim_key) == 0 &&
+        if (string_equal(reservation->assignment->pvc, claim_key) &&
             (reservation->is_sealed || !must_be_sealed))
             return true;
     return false;

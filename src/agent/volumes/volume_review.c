@@ -240,8 +240,8 @@ static bool has_files(const char *path)
     const struct dirent *entry = NULL;
     bool found = false;
     while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-        found = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-                strcmp(entry->d_name, "lost+found") != 0;
+        found = !string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
+                !string_equal(entry->d_name, "lost+found");
     if (dir != NULL)
         closedir(dir);
     return found;

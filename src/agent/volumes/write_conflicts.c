@@ -35,9 +35,9 @@ static bool is_same_data(const struct runtime_volume *a, const struct runtime_vo
     if (a->kind != b->kind)
         return false;
     if (a->kind == RUNTIME_VOLUME_REMOTE)
-        return strcmp(a->remote.server, b->remote.server) == 0 &&
-               strcmp(a->remote.path, b->remote.path) == 0;
-    return a->kind == RUNTIME_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
+        return string_equal(a->remote.server, b->remote.server) &&
+               string_equal(a->remote.path, b->remote.path);
+    return a->kind == RUNTIME_VOLUME_HOST_PATH && string_equal(a->host_path, b->host_path);
 }
 
 /* Each pod has its own mount of a CSI volume, which is named after the PersistentVolume. Tenants
@@ -47,7 +47,7 @@ static bool is_same_claim(const struct search *search, size_t index,
 {
     const struct runtime_pod *own = &search->podspec->pod;
     return search->modes[index] != 0 && own->volumes[index].is_external && theirs->is_external &&
-           strcmp(own->namespace_name, other->namespace_name) == 0 &&
+           string_equal(own->namespace_name, other->namespace_name) &&
            csi_targets_share_name(own->volumes[index].host_path, theirs->host_path);
 }
 
@@ -102,7 +102,7 @@ static const char *conflict_of(struct search *search, size_t index, const struct
 static bool has_conflict(struct search *search, const struct runtime_pod *other)
 {
     const struct runtime_pod *own = &search->podspec->pod;
-    for (size_t i = 0; i < own->volumes_count && strcmp(own->id, other->id) != 0; i++)
+    for (size_t i = 0; i < own->volumes_count && !string_equal(own->id, other->id); i++)
         for (size_t k = 0; k < other->volumes_count; k++) {
             const char *why = is_same_data(&own->volumes[i], &other->volumes[k]) ||
                                       is_same_claim(search, i, other, &other->volumes[k])

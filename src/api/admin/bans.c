@@ -57,7 +57,7 @@ static void match_ban(struct search *search, const struct store_object *object)
     json_auto_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
     const char *name = json_string_value(json_object_get(item, "name"));
     uint64_t node = core_ban_node(object->key);
-    if (node == search->id || (name != NULL && strcmp(name, search->text) == 0)) {
+    if (node == search->id || (name != NULL && string_equal(name, search->text))) {
         search->count++;
         search->node = node;
         TEXT_COPY(search->name, name != NULL ? name : "");

@@ -16,6 +16,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "entries.h"
 #include "floating/floating.h"
 #include "model/encoding/json_field.h"
@@ -74,7 +75,7 @@ wall_ms_t credentials_expiry(const json_t *credential)
 bool credentials_may_manage(const struct access_user *user, const char *namespace_name)
 {
     return user->role == ACCESS_ADMIN &&
-           (user->namespace_name[0] == '\0' || strcmp(user->namespace_name, namespace_name) == 0);
+           (user->namespace_name[0] == '\0' || string_equal(user->namespace_name, namespace_name));
 }
 
 static const char *text_of(const json_t *json, const char *name)
@@ -212,7 +213,7 @@ static void issue_token(struct api_request *request, enum core_verb verb, const 
 static bool is_obsolete(struct api *api, const char *name, const json_t *credential)
 {
     const struct access_creators ids = credential_ids(name, credential);
-    const bool is_owner = strcmp(text_of(credential, "role"), "admin") == 0 &&
+    const bool is_owner = string_equal(text_of(credential, "role"), "admin") &&
                           text_of(credential, "namespace")[0] == '\0';
     return credentials_expiry(credential) + EXPIRED_MS_MAX < api_now(api).wall_ms && !is_owner &&
            !access_has_dependents(api, &ids);
@@ -230,7 +231,7 @@ static bool make_room(const struct api_request *request)
         const char *namespace_name = text_of(credential, "namespace");
         all_count++;
         if (namespace_name[0] != '\0')
-            share_count(&share, strcmp(namespace_name, request->user.namespace_name) == 0);
+            share_count(&share, string_equal(namespace_name, request->user.namespace_name));
         if (count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
             is_obsolete(api, object->key + strlen(ACCESS_PREFIX), credential))
             snprintf(keys[count++], ACCESS_KEY_BYTES, "%s", object->key);
@@ -254,7 +255,7 @@ struct params {
  * "system:" names need no check, because credential names cannot contain a colon. */
 static bool is_system_name(const char *name)
 {
-    return strcmp(name, "root") == 0 || strcmp(name, "join-token") == 0;
+    return string_equal(name, "root") || string_equal(name, "join-token");
 }
 
 /* Returns a validation error, or NULL if the request is valid. */
@@ -265,7 +266,7 @@ static const char *validate(const struct params *params)
     if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
         strspn(params->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
         return "name: must be 1 to 63 characters from a-z, 0-9, '-', '.', '@' and '_'";
-    if (strcmp(params->name, ".") == 0 || strcmp(params->name, "..") == 0 ||
+    if (string_equal(params->name, ".") || string_equal(params->name, "..") ||
         is_system_name(params->name))
         return "name: this name is reserved; choose another one";
     if (!access_role_find(params->role, &role))
@@ -289,8 +290,8 @@ static bool may_replace(struct api_request *request, const char *name, json_t *c
 /* Returns false if it has responded, or if the request will be restarted. */
 static bool trust_admits(struct api_request *request, const struct params *params)
 {
-    if (strcmp(params->role, "edit") != 0 &&
-        (strcmp(params->role, "admin") != 0 || params->namespace_name[0] == '\0'))
+    if (!string_equal(params->role, "edit") &&
+        (!string_equal(params->role, "admin") || params->namespace_name[0] == '\0'))
         return true;
     if (!trust_allows_writer(request, params->namespace_name, params->name))
         return false;
@@ -316,7 +317,7 @@ void credentials_create(struct api_request *request)
         respond_failure(request, 403, "Forbidden", NULL,
                         "%s is an administrator of namespace %s only", request->user.name,
                         request->user.namespace_name);
-    } else if (!access_is_owner(&request->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
+    } else if (!access_is_owner(&request->user) && string_equal(params.name, KUBECONFIG_NAME)) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
     } else if (before != NULL && !may_replace(request, params.name, before)) {
@@ -337,7 +338,7 @@ void credentials_create(struct api_request *request)
         request->api->host.random(request->api->host.context, ids.ids, sizeof(ids.ids[0]));
         ids.ids[0] &= ~OIDC_USER_FIRST_BIT;
         /* Creating an expired credential again is a way to renew it. */
-        if (before != NULL && strcmp(text_of(before, "namespace"), params.namespace_name) == 0 &&
+        if (before != NULL && string_equal(text_of(before, "namespace"), params.namespace_name) &&
             credential_has_namespace(request->api, before))
             ids = credential_ids(params.name, before);
         credential_set_ids(credential, &ids);
@@ -395,7 +396,7 @@ static void note_dependent(struct revocation *revocation, const struct store_obj
     const struct api_request *request = revocation->request;
     const char *name = object->key + strlen(ACCESS_PREFIX);
     json_auto_t *stored = load(object);
-    if (strcmp(name, revocation->name) == 0 ||
+    if (string_equal(name, revocation->name) ||
         !credentials_may_manage(&request->user, text_of(stored, "namespace")))
         return;
     json_auto_t *before = without_revoked(request->api, stored, NULL);
@@ -404,8 +405,8 @@ static void note_dependent(struct revocation *revocation, const struct store_obj
         json_array_append_new(json_array_size(field_at(after, "tokens")) == 0 ? revocation->ended
                                                                               : revocation->reduced,
                               json_string(name));
-    else if (strcmp(text_of(stored, "by"), revocation->name) == 0 ||
-             strcmp(text_of(stored, "by"), revocation->user) == 0)
+    else if (string_equal(text_of(stored, "by"), revocation->name) ||
+             string_equal(text_of(stored, "by"), revocation->user))
         json_array_append_new(revocation->remaining, json_string(name));
 }
 

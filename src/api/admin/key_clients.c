@@ -7,6 +7,7 @@
 #include "auth/authorize.h"
 #include "auth/issuer.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -61,7 +62,7 @@ static void add_old_secret(struct key_clients *clients, const struct store_objec
     char type[sizeof(wanted)];
     if (object->created_wall_ms <= clients->used_wall_ms &&
         slice_text(slice_member(object->body, "type"), type, sizeof(type)) &&
-        strcmp(type, wanted) == 0 && model_key_parse(object->key, &key))
+        string_equal(type, wanted) && model_key_parse(object->key, &key))
         add_key_client(clients, "Secret", key.namespace_name, key.name,
                        json_string("holds an old token; delete it and create it again"));
 }

@@ -5,6 +5,7 @@
 #include "api/host/keys.h"
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/object/harm.h"
 #include "shoal/authority_keys.h"
 
@@ -266,7 +267,7 @@ void keys_step(struct api_request *request)
         json_unpack(json, "{s:s, s?:I, s?:b}", "action", &name, "id", &id, "force", &force) == 0 &&
         id >= 0 && id <= UINT8_MAX;
     for (size_t i = 0; is_valid && i < ARRAY_LENGTH(key_actions); i++)
-        if (strcmp(name, key_actions[i].name) == 0)
+        if (string_equal(name, key_actions[i].name))
             action = &key_actions[i];
     if (action == NULL)
         respond_failure(request, 400, "BadRequest", NULL,

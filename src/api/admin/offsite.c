@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/host/backup.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "lookup/lookup.h"

@@ -5,7 +5,6 @@
 #include "auth/oidc.h"
 #include "auth/oidc_claims.h"
 #include "auth/oidc_users.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "entries.h"
@@ -14,7 +13,7 @@
 
 static int check_provider_entry(const char *key, json_t *value, struct error *error)
 {
-    if (strcmp(key, OIDC_KEY) == 0)
+    if (string_equal(key, OIDC_KEY))
         return oidc_settings_check(value, error);
     if (!string_has_prefix(key, OIDC_USER_PREFIX) || strlen(key) != strlen(OIDC_USER_PREFIX) + 16 ||
         strspn(key + strlen(OIDC_USER_PREFIX), "0123456789abcdef") != 16)
@@ -37,7 +36,7 @@ static void restore_provider(struct api_request *request, bool is_recorded)
         return;
     TEXT_FORMAT(key, PROVIDER_PREFIX "%s", request->name);
     model_json_write(field_at(entry, "value"), &body);
-    const bool is_settings = strcmp(key, OIDC_KEY) == 0;
+    const bool is_settings = string_equal(key, OIDC_KEY);
     const struct store_object *current = core_get(core, key);
     const bool exists = current != NULL;
     if (check_provider_entry(key, field_at(entry, "value"), &error) < 0)

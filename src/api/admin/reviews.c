@@ -8,6 +8,7 @@
 #include "auth/rbac.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 #include "request/failures.h"
@@ -53,7 +54,7 @@ static const char *problem_of(const struct api_request *request, const json_t *s
         return "is required unless groups is set";
     *ret_field = "spec.resourceAttributes.namespace";
     if (namespace_name[0] != '\0' &&
-        strcmp(field_text(spec, "resourceAttributes.namespace"), namespace_name) != 0)
+        !string_equal(field_text(spec, "resourceAttributes.namespace"), namespace_name))
         return "must be the namespace of the URL";
     return NULL;
 }

@@ -105,7 +105,7 @@ static uint64_t find_node(const struct core *core, const char *name)
     CORE_MEMBERS_FOREACH (member, core) {
         char id[17];
         TEXT_FORMAT(id, "%016" PRIx64, member->node);
-        if (bytes_equal_string(member->record->name, name) || strcmp(id, name) == 0)
+        if (bytes_equal_string(member->record->name, name) || string_equal(id, name))
             node = member->node;
         if (node != 0 && member->status == CORE_MEMBER_ALIVE)
             break;

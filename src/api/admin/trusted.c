@@ -4,6 +4,7 @@
 #include "admin.h"
 #include "auth/trust.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
 
@@ -36,7 +37,7 @@ static void add_trusted_writers(struct trusted_listing *listing)
 {
     enum access_role role;
     JSON_ARRAY_FOREACH (credential, listing->credentials)
-        if (strcmp(field_text(credential, "namespace"), listing->scope) == 0 &&
+        if (string_equal(field_text(credential, "namespace"), listing->scope) &&
             !field_true(credential, "expired") &&
             access_role_find(field_text(credential, "role"), &role) && role >= ACCESS_EDIT)
             add_trusted(listing, field_text(credential, "name"), "its credential", true);

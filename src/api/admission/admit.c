@@ -33,7 +33,7 @@ static void attributes_init(struct attributes *attributes, const struct api_requ
     const char *api_version = legacy != NULL ? legacy->api_version : kind->api_version;
     /* A build runs a program in the pod, so whatever restricts exec applies to it. */
     const char *name =
-        strcmp(request->url.subresource, "build") == 0 ? "exec" : request->url.subresource;
+        string_equal(request->url.subresource, "build") ? "exec" : request->url.subresource;
     const struct subresource *subresource = subresource_find(request->api, kind, name);
     attributes->request = (struct model_admission_request){
         .operation = operation,
@@ -45,7 +45,7 @@ static void attributes_init(struct attributes *attributes, const struct api_requ
         .namespace_name = kind->defines_namespace ? request->url.name : request->url.namespace_name,
         .name = request->url.name,
         .is_by_administrator =
-            access_is_owner(&request->user) && strcmp(request->user.name, RESCALER_USER) != 0};
+            access_is_owner(&request->user) && !string_equal(request->user.name, RESCALER_USER)};
     if (subresource == NULL || subresource->kind == NULL || subresource->kind[0] == '\0')
         return;
     attributes->request.kind = subresource->kind;
@@ -89,7 +89,7 @@ struct admission_chain *admit_start(struct api_request *request, unsigned phases
     described->old_object = old_object;
     described->tenant = access_tenant(request);
     described->user_info = access_present_user(&request->user);
-    if (strcmp(operation, "CONNECT") != 0)
+    if (!string_equal(operation, "CONNECT"))
         described->options = admit_write_options(request, operation);
     if (kind->standalone && object == NULL && request->url.name[0] != '\0')
         json_object_set_new(
@@ -111,7 +111,7 @@ static bool ignores_status(const struct api_request *request)
     const struct model_kind_info *kind = request->subject.kind;
     const char *subresource = request->url.subresource;
     return (kind->custom == NULL || kind->custom->has_status) &&
-           strcmp(subresource, "status") != 0 && strcmp(subresource, "approval") != 0;
+           !string_equal(subresource, "status") && !string_equal(subresource, "approval");
 }
 
 /* Returns `object` without the fields that change while the stored object stays the same. */
@@ -164,7 +164,7 @@ static bool take_mutation(struct api_request *request, const json_t *mutated, js
 {
     const char *moved = field_text(mutated, "metadata.namespace");
     if (request->subject.kind->namespaced && moved[0] != '\0' &&
-        strcmp(moved, field_text(*object, "metadata.namespace")) != 0) {
+        !string_equal(moved, field_text(*object, "metadata.namespace"))) {
         respond_failure(request, 400, "BadRequest", NULL,
                         "the namespace of the provided object does not match the namespace sent on "
                         "the request");

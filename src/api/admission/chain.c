@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "custom/conversion.h"
 #include "kinds/kinds.h"
 #include "policies.h"
@@ -26,7 +27,7 @@ static bool find_quarantined(void *context, const struct core_quarantine *quaran
                              bool is_current)
 {
     const struct model_kind_info *kind = model_key_kind(quarantine->key);
-    if (!is_current || kind == NULL || strcmp(kind->group, MODEL_ADMISSION_GROUP) != 0)
+    if (!is_current || kind == NULL || !string_equal(kind->group, MODEL_ADMISSION_GROUP))
         return true;
     buf_append_text(context, quarantine->key);
     return false;
@@ -165,7 +166,7 @@ void admission_warn(struct admission_chain *chain, const char *text)
 {
     json_t *warnings = chain->result.warnings;
     JSON_ARRAY_FOREACH (warning, warnings)
-        if (strcmp(json_text(warning), text) == 0)
+        if (string_equal(json_text(warning), text))
             return;
     if (text[0] != '\0' && json_array_size(warnings) < WARNINGS_MAX)
         json_array_append_new(

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/problems.h"
@@ -150,7 +151,7 @@ static void find_failing(const struct list *list, boot_ms_t now_boot_ms, struct 
         if (statistics->failures_in_a_row < FAILURES_MIN ||
             now_boot_ms >= statistics->failed_boot_ms + PROBLEM_LASTS_MS)
             continue;
-        if (strcmp(field_text(webhook, "failurePolicy"), "Ignore") != 0)
+        if (!string_equal(field_text(webhook, "failurePolicy"), "Ignore"))
             *level = PROBLEM_ERROR;
         buf_clear(message);
         buf_printf(message, "webhook %s of %s/%s fails, so %s: %s", field_text(webhook, "name"),

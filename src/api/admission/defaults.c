@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "lookup/lookup.h"
 #include "model/admission/defaults.h"
@@ -16,7 +17,7 @@ json_t *admission_decode(struct api *api, const struct model_kind_info *kind, js
 {
     const struct model_legacy_version *legacy = kind->legacy_version;
     const bool is_legacy =
-        legacy != NULL && strcmp(field_text(json, "apiVersion"), legacy->api_version) == 0;
+        legacy != NULL && string_equal(field_text(json, "apiVersion"), legacy->api_version);
     json_auto_t *current = is_legacy ? model_json_copy(json) : json_incref(json);
     if (is_legacy)
         legacy->to_current(current);

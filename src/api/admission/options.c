@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 static void add_text(const struct api_request *request, const char *name, json_t *options)
@@ -22,7 +23,7 @@ static void add_list(const struct api_request *request, const char *name, bool i
     json_auto_t *list = json_array();
     for (size_t i = 0; i < request->queries_count; i++) {
         const char *value = request->queries[i].value;
-        if (strcmp(request->queries[i].name, name) == 0)
+        if (string_equal(request->queries[i].name, name))
             json_array_append_new(list, is_numeric ? json_integer(strtol(value, NULL, 10))
                                                    : json_string(value));
     }
@@ -48,11 +49,11 @@ static void add_delete_options(struct api_request *request, json_t *options)
 json_t *admit_write_options(struct api_request *request, const char *operation)
 {
     const char *dry_run = request_query(request, "dryRun");
-    const bool deletes = strcmp(operation, "DELETE") == 0;
+    const bool deletes = string_equal(operation, "DELETE");
     json_t *options = json_pack("{s:s, s:s}", "kind",
-                                deletes                            ? "DeleteOptions"
-                                : strcmp(operation, "CREATE") == 0 ? "CreateOptions"
-                                                                   : "UpdateOptions",
+                                deletes                             ? "DeleteOptions"
+                                : string_equal(operation, "CREATE") ? "CreateOptions"
+                                                                    : "UpdateOptions",
                                 "apiVersion", "meta.k8s.io/v1");
     if (deletes) {
         add_delete_options(request, options);
@@ -82,7 +83,7 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
             json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
     /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. */
-    if (request_query(request, "copy") == NULL && strcmp(request->url.subresource, "build") != 0)
+    if (request_query(request, "copy") == NULL && !string_equal(request->url.subresource, "build"))
         add_list(request, "command", false, options);
     add_list(request, "ports", true, options);
     return options;
@@ -91,8 +92,8 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
 int64_t delete_grace_s(const json_t *pod, int64_t given_s)
 {
     const char *phase = field_text(pod, "status.phase");
-    if (field_at(pod, "spec.nodeName") == NULL || strcmp(phase, "Succeeded") == 0 ||
-        strcmp(phase, "Failed") == 0)
+    if (field_at(pod, "spec.nodeName") == NULL || string_equal(phase, "Succeeded") ||
+        string_equal(phase, "Failed"))
         return 0;
     return given_s >= 0 ? given_s : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
 }

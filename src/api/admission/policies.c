@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "custom/custom.h"
 #include "model/admission/policy.h"
 #include "model/encoding/json_field.h"
@@ -69,7 +70,7 @@ static void deny(struct progress *progress, const json_t *binding, const char *r
     size_t i = 0;
     if (progress->code != 0)
         return;
-    while (i + 1 < ARRAY_LENGTH(codes) && strcmp(codes[i].reason, reason) != 0)
+    while (i + 1 < ARRAY_LENGTH(codes) && !string_equal(codes[i].reason, reason))
         i++;
     progress->code = codes[i].code;
     progress->reason = codes[i].reason;
@@ -84,7 +85,7 @@ static void deny(struct progress *progress, const json_t *binding, const char *r
 static void misconfigured(struct progress *progress, const json_t *binding, bool is_policy,
                           const char *message)
 {
-    if (strcmp(field_text(binding, "policy.failurePolicy"), "Ignore") != 0)
+    if (!string_equal(field_text(binding, "policy.failurePolicy"), "Ignore"))
         deny(progress, binding, "",
              is_policy ? "failed to configure policy: " : "failed to configure binding: ", message);
 }
@@ -188,7 +189,7 @@ static void find_next_param(struct admission_chain *chain, const json_t *binding
     progress->param = search.found;
     progress->params_count += search.found != NULL;
     if (problem == NULL && progress->is_listed && progress->params_count == 0 &&
-        strcmp(field_text(ref, "parameterNotFoundAction"), "Allow") != 0)
+        !string_equal(field_text(ref, "parameterNotFoundAction"), "Allow"))
         problem = "no params found for policy binding with `Deny` parameterNotFoundAction";
     if (problem != NULL)
         misconfigured(progress, binding, false, problem);
@@ -260,16 +261,16 @@ static bool advance(struct admission_chain *chain, const json_t *binding, const 
         param_kind != NULL ? policies_param_kind(chain->api, param_kind) : NULL;
     const struct cel_authorizer authorizer = {admission_authorize, chain};
     json_auto_t *described = model_admission_describe(request, api_version);
-    struct model_policy_input input = {.spec = json_object_get(binding, "policy"),
-                                       .request = described,
-                                       .object = object,
-                                       .old_object = old_object,
-                                       .namespace_object =
-                                           strcmp(request->kind, model_kind_namespace.name) != 0 ||
-                                                   strcmp(api_version, "v1") != 0
-                                               ? request->namespace_object
-                                               : NULL,
-                                       .authorizer = &authorizer};
+    struct model_policy_input input = {
+        .spec = json_object_get(binding, "policy"),
+        .request = described,
+        .object = object,
+        .old_object = old_object,
+        .namespace_object = !string_equal(request->kind, model_kind_namespace.name) ||
+                                    !string_equal(api_version, "v1")
+                                ? request->namespace_object
+                                : NULL,
+        .authorizer = &authorizer};
     bool is_complete = true;
     if (param_kind != NULL && kind == NULL) {
         json_auto_t *message =

@@ -3,6 +3,7 @@
 
 #include "auth/authorize.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -55,8 +56,8 @@ const struct model_kind_info *policies_param_kind(struct api *api, const json_t 
 {
     const struct model_kind_info *kind = NULL;
     for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
-        if (strcmp(kind->name, field_text(param_kind, "kind")) == 0 &&
-            strcmp(kind->api_version, field_text(param_kind, "apiVersion")) == 0)
+        if (string_equal(kind->name, field_text(param_kind, "kind")) &&
+            string_equal(kind->api_version, field_text(param_kind, "apiVersion")))
             break;
     return kind;
 }

@@ -5,6 +5,7 @@
 #include "api/host/node.h"
 #include "api/ingress.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"
@@ -64,7 +65,7 @@ static void check_proxy_ports(struct write_check *check)
         const uint16_t port = services_ingress_ports(services)[i];
         const struct service *holder =
             port != 0 ? services_at_port(services, MODEL_PROTOCOL_TCP, port) : NULL;
-        if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
+        if (holder != NULL && !string_equal(holder->namespace_name, check->namespace_name) &&
             stored->created_wall_ms <=
                 service_port_request(holder, MODEL_PROTOCOL_TCP, port).wall_ms)
             buf_printf(&check->reason,
@@ -122,7 +123,7 @@ void exposure_note_catch_all(struct api_request *request, const struct resource_
 {
     for (enum model_gateway_kind kind = 0; kind < MODEL_GATEWAY_KINDS_COUNT; kind++)
         if ((kind == MODEL_GATEWAY || model_gateway_kinds[kind].is_route) &&
-            strcmp(path->kind->key_type, model_gateway_kinds[kind].info.key_type) == 0)
+            string_equal(path->kind->key_type, model_gateway_kinds[kind].info.key_type))
             note_catch_all(core_services(request->api->host.core), kind, path->namespace_name,
                            json);
 }
@@ -184,7 +185,7 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
 {
     const struct services *services = core_services(check->core);
     const struct service *holder = services_at_port(services, protocol, port);
-    if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0)
+    if (holder != NULL && !string_equal(holder->namespace_name, check->namespace_name))
         buf_printf(&check->reason,
                    "port %u on the nodes is used by Service %s/%s; use another port", port,
                    holder->namespace_name, holder->name);

@@ -31,15 +31,15 @@ static const char *name_of(const struct review *review)
 
 static bool fails_open(const struct review *review)
 {
-    return strcmp(field_text(review->webhook, "failurePolicy"), "Ignore") == 0;
+    return string_equal(field_text(review->webhook, "failurePolicy"), "Ignore");
 }
 
 static bool uses_v1(const struct review *review)
 {
     JSON_ARRAY_FOREACH (item, json_object_get(review->webhook, "admissionReviewVersions")) {
         const char *version = json_text(item);
-        if (strcmp(version, "v1") == 0 || strcmp(version, "v1beta1") == 0)
-            return strcmp(version, "v1") == 0;
+        if (string_equal(version, "v1") || string_equal(version, "v1beta1"))
+            return string_equal(version, "v1");
     }
     return true;
 }
@@ -113,11 +113,11 @@ static int check_v1(const struct review *review, const json_t *document, struct 
     const char *api_version = field_text(document, "apiVersion");
     const bool has_patch = field_text(document, "response.patch")[0] != '\0';
     const bool has_type = json_is_string(field_at(document, "response.patchType"));
-    if (strcmp(uid, review->uid) != 0)
+    if (!string_equal(uid, review->uid))
         return error_set(error, ERROR_INVALID,
                          INVALID "expected response.uid=\"%s\", got \"%.80s\"", review->uid, uid);
-    if (strcmp(api_version, REVIEW_V1) != 0 ||
-        strcmp(field_text(document, "kind"), "AdmissionReview") != 0)
+    if (!string_equal(api_version, REVIEW_V1) ||
+        !string_equal(field_text(document, "kind"), "AdmissionReview"))
         return error_set(error, ERROR_INVALID,
                          INVALID "expected webhook response of " REVIEW_V1
                                  ", Kind=AdmissionReview, got %s%.80s, Kind=%.80s",
@@ -148,7 +148,7 @@ static int read_patch(struct review *review, const json_t *response, struct erro
     } else if (!json_is_array(patch) && !json_is_null(patch)) {
         result = error_set(error, ERROR_INVALID,
                            "received undecodable patch in webhook response: not a list");
-    } else if (json_array_size(patch) > 0 && uses_v1(review) && strcmp(type, "JSONPatch") != 0) {
+    } else if (json_array_size(patch) > 0 && uses_v1(review) && !string_equal(type, "JSONPatch")) {
         result = error_set(error, ERROR_INVALID, "unsupported patch type \"%.80s\"", type);
     } else if (json_array_size(patch) > 0) {
         review->patch = json_incref(patch);

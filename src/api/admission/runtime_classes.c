@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/admission/runtime_class.h"
 #include "model/encoding/json_field.h"
@@ -43,7 +44,7 @@ void runtime_class_complete(struct api *api, const struct resource_path *path, j
     json_auto_t *stored = path->name != NULL ? object_find(api, path) : NULL;
     const json_t *before = pod_spec_of(kind, stored);
     bool is_fixed = !kind->has_rollouts && !kind->has_indirect_pods &&
-                    strcmp(field_text(before, "runtimeClassName"), name) == 0;
+                    string_equal(field_text(before, "runtimeClassName"), name);
     /* A Pod or Job keeps the values that it has, because they are immutable. */
     json_auto_t *class = is_fixed ? class_applied_to(before) : find_class(api, name);
     /* An overhead that the client only sent back follows a change of the class. */

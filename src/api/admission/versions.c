@@ -28,7 +28,7 @@ const struct model_kind_info *versions_find_kind(struct api *api, const char *ap
 static void add_unless_own(json_t *list, const char *api_version,
                            const struct model_admission_request *request)
 {
-    if (strcmp(api_version, request->api_version) != 0)
+    if (!string_equal(api_version, request->api_version))
         json_array_append_new(list, json_string(api_version));
 }
 
@@ -58,7 +58,7 @@ void versions_set_object(struct admission_chain *chain, json_t *object)
 
 static bool is_in_version(const json_t *object, const char *api_version)
 {
-    return object == NULL || (strcmp(field_text(object, "apiVersion"), api_version) == 0 &&
+    return object == NULL || (string_equal(field_text(object, "apiVersion"), api_version) &&
                               field_at(object, "shoal." STATUS_VERSION) == NULL);
 }
 
@@ -70,7 +70,7 @@ static json_t *convert(struct api *api, const struct model_kind_info *kind, cons
         return json_incref(object);
     if (kind->custom != NULL)
         return custom_in_version(api, kind, json_incref(object));
-    if (strcmp(api_version, kind->api_version) != 0)
+    if (!string_equal(api_version, kind->api_version))
         return view_in_version(kind->legacy_version, json_incref(object));
     json_t *copy = model_json_copy(object);
     kind->legacy_version->to_current(copy);
@@ -116,7 +116,7 @@ bool admission_objects(struct admission_chain *chain, const char *api_version, j
         versions_find_kind(chain->api, api_version, request->resource);
     const bool is_custom = kind != NULL && kind->is_custom;
     if ((json_array_size(request->equivalents) == 0 && !is_custom) ||
-        strcmp(request->kind_api_version, request->api_version) != 0 ||
+        !string_equal(request->kind_api_version, request->api_version) ||
         (is_in_version(request->object, api_version) &&
          is_in_version(request->old_object, api_version)))
         return true;

@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "defaults.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -115,7 +116,7 @@ static const struct model_kind_info *kind_of(const struct admission_chain *chain
 {
     const struct model_kind_info *kind =
         versions_find_kind(chain->api, api_version, chain->request.resource);
-    return kind != NULL && kind->schema != NULL && strcmp(kind->name, chain->request.kind) == 0
+    return kind != NULL && kind->schema != NULL && string_equal(kind->name, chain->request.kind)
                ? kind
                : NULL;
 }
@@ -127,8 +128,8 @@ static int decode(struct admission_chain *chain, const json_t *before, json_t **
     const char *api_version = field_text(before, "apiVersion");
     const struct model_kind_info *kind = kind_of(chain, api_version);
     struct model_issues issues;
-    if (strcmp(field_text(*object, "apiVersion"), api_version) != 0 ||
-        strcmp(field_text(*object, "kind"), field_text(before, "kind")) != 0)
+    if (!string_equal(field_text(*object, "apiVersion"), api_version) ||
+        !string_equal(field_text(*object, "kind"), field_text(before, "kind")))
         return error_set(error, ERROR_INVALID, "apiVersion and kind cannot be changed");
     if (!json_equal(json_object_get(*object, "shoal"), json_object_get(before, "shoal")))
         body_drop_marks(*object);
@@ -142,7 +143,7 @@ static int decode(struct admission_chain *chain, const json_t *before, json_t **
     present_implied(kind, decoded);
     json_decref(*object);
     *object = view_in_version(
-        strcmp(api_version, kind->api_version) != 0 ? kind->legacy_version : NULL, decoded);
+        !string_equal(api_version, kind->api_version) ? kind->legacy_version : NULL, decoded);
     return result;
 }
 
@@ -191,7 +192,7 @@ static bool finish_pass(struct admission_chain *chain, struct progress *progress
         if (review->patch != NULL)
             apply_patch(chain, review);
         if (review->uid[0] != '\0' && progress->reinvocations[progress->next - 1] == REINVOKE_NO &&
-            strcmp(field_text(review->webhook, "reinvocationPolicy"), "IfNeeded") == 0)
+            string_equal(field_text(review->webhook, "reinvocationPolicy"), "IfNeeded"))
             progress->reinvocations[progress->next - 1] = REINVOKE_IF_CHANGED;
         review_fini(review);
         if (progress->next == json_array_size(progress->webhooks) || chain->result.failure != NULL)

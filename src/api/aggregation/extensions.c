@@ -59,7 +59,7 @@ void extensions_free(struct extensions *extensions)
 
 static bool precedes(const struct extension *a, const struct extension *b)
 {
-    const bool same_group = strcmp(a->group, b->group) == 0;
+    const bool same_group = string_equal(a->group, b->group);
     const char *field = same_group ? "versionPriority" : "groupPriorityMinimum";
     int64_t order = field_number(b->spec, field, 0) - field_number(a->spec, field, 0);
     if (order == 0)
@@ -73,13 +73,13 @@ static void insert(struct extension_list *list, struct extension *extension)
 {
     struct extension *next = NULL;
     TAILQ_FOREACH (next, list, link)
-        if (strcmp(next->group, extension->group) == 0)
+        if (string_equal(next->group, extension->group))
             break;
     const bool is_new_group = next == NULL;
     for (next = is_new_group ? TAILQ_FIRST(list) : next; next != NULL;
          next = TAILQ_NEXT(next, link))
         if (precedes(extension, next) ||
-            (!is_new_group && strcmp(next->group, extension->group) != 0))
+            (!is_new_group && !string_equal(next->group, extension->group)))
             break;
     if (next != NULL)
         TAILQ_INSERT_BEFORE(next, extension, link);
@@ -97,7 +97,7 @@ static void add_stored(struct api *api, struct extension_list *before,
         return;
     }
     TAILQ_FOREACH (extension, before, link)
-        if (strcmp(extension->key, object->key) == 0)
+        if (string_equal(extension->key, object->key))
             break;
     if (extension != NULL)
         TAILQ_REMOVE(before, extension, link);
@@ -150,7 +150,7 @@ const struct extension *extensions_find(struct api *api, const char *group, cons
 {
     const struct extension *extension = NULL;
     while ((extension = extensions_next(api, extension)) != NULL)
-        if (strcmp(extension->group, group) == 0 && strcmp(extension->version, version) == 0)
+        if (string_equal(extension->group, group) && string_equal(extension->version, version))
             break;
     return extension;
 }

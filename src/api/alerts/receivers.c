@@ -6,9 +6,9 @@
 #include "admin/entries.h"
 #include "alerter.h"
 #include "api/vault.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -114,7 +114,7 @@ static int encode(const json_t *request, struct buf *body, struct error *error)
     if (measure_origin(url, &origin_bytes, error) < 0)
         return -1;
     const char *rest = url + origin_bytes;
-    bool is_base = format == ALERTS_ALERTMANAGER && (rest[0] == '\0' || strcmp(rest, "/") == 0);
+    bool is_base = format == ALERTS_ALERTMANAGER && (rest[0] == '\0' || string_equal(rest, "/"));
     buf_printf(&whole, "%.*s%s", (int)origin_bytes, url, is_base ? ALERTMANAGER_PATH : rest);
     base64_encode(bytes_of_buf(&whole), &encoded);
     json_auto_t *json = json_pack("{s:{s:s}, s:s, s:s%}", "data", "url", buf_text(&encoded),

@@ -6,6 +6,7 @@
 #include "api/audit.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
 
@@ -54,7 +55,7 @@ const char audit_policy_default[] =
 static int audit_index(const char *const *names, const char *name)
 {
     for (int i = 0; names[i] != NULL; i++)
-        if (strcmp(names[i], name) == 0)
+        if (string_equal(names[i], name))
             return i;
     return -1;
 }
@@ -135,7 +136,7 @@ static int check_policy_object(const struct policy_field *fields, json_t *object
         return error_set(error, ERROR_INVALID, "expected an object");
     JSON_OBJECT_FOREACH (name, value, object) {
         const struct policy_field *field = fields;
-        while (field->name != NULL && strcmp(field->name, name) != 0)
+        while (field->name != NULL && !string_equal(field->name, name))
             field++;
         if (field->name == NULL)
             return error_set(error, ERROR_INVALID, "unknown field \"%.60s\"", name);
@@ -178,8 +179,8 @@ static int check_policy_rule(json_t *rule, struct error *error)
 static int check_audit_policy(json_t *policy, struct error *error)
 {
     const json_t *rules = json_object_get(policy, "rules");
-    if (strcmp(field_text(policy, "apiVersion"), "audit.k8s.io/v1") != 0 ||
-        strcmp(field_text(policy, "kind"), "Policy") != 0)
+    if (!string_equal(field_text(policy, "apiVersion"), "audit.k8s.io/v1") ||
+        !string_equal(field_text(policy, "kind"), "Policy"))
         return error_set(error, ERROR_INVALID, "expected one Policy of audit.k8s.io/v1");
     if (check_policy_object(policy_fields, policy, error) < 0)
         return -1;
@@ -215,16 +216,16 @@ static bool audit_pattern_matches(const char *pattern, const struct access_attrs
     const char *subresource = pattern + length + (pattern[length] == '/');
     if (pattern[0] == '*' && length == 1)
         return pattern[1] == '\0' ||
-               (subresource[0] != '\0' && strcmp(subresource, attrs->subresource) == 0);
+               (subresource[0] != '\0' && string_equal(subresource, attrs->subresource));
     return strlen(attrs->resource) == length && memcmp(pattern, attrs->resource, length) == 0 &&
-           (strcmp(subresource, "*") == 0 || strcmp(subresource, attrs->subresource) == 0);
+           (string_equal(subresource, "*") || string_equal(subresource, attrs->subresource));
 }
 
 static bool audit_resources_match(const json_t *rule, const struct access_attrs *attrs)
 {
     JSON_ARRAY_FOREACH (item, json_object_get(rule, "resources")) {
         const char *group = field_text(item, "group");
-        if ((strcmp(group, attrs->group) != 0 && strcmp(group, "*") != 0) ||
+        if ((!string_equal(group, attrs->group) && !string_equal(group, "*")) ||
             !list_allows(item, "resourceNames", attrs->name))
             continue;
         if (!lists_any(item, "resources"))

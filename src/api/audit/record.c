@@ -7,9 +7,9 @@
 
 #include "api/token.h"
 #include "auth/authorize.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
@@ -44,7 +44,7 @@ void api_start_audit(struct api *api, const struct api_audit *audit)
 
 static bool is_among_names(const char *name, const char *const *names)
 {
-    while (*names != NULL && strcmp(*names, name) != 0)
+    while (*names != NULL && !string_equal(*names, name))
         names++;
     return *names != NULL;
 }
@@ -66,7 +66,7 @@ static bool is_long_running(const struct api_request *request)
     static const char *const subresources[] = {"attach", "build",       "exec", "log",
                                                "proxy",  "portforward", NULL};
     const struct access_attrs attrs = access_attrs_of(request);
-    return strcmp(attrs.verb, "watch") == 0 || is_among_names(attrs.subresource, subresources);
+    return string_equal(attrs.verb, "watch") || is_among_names(attrs.subresource, subresources);
 }
 
 /* As in Kubernetes, the verb of a path that is not a resource is its method, in lowercase. */
@@ -267,7 +267,7 @@ static int status_so_far(struct api_request *request)
 static json_t *response_status(const struct api_request *request, int code, const json_t *body)
 {
     json_t *status = json_pack("{s:{}}", "metadata");
-    if (strcmp(field_text(body, "kind"), "Status") == 0) {
+    if (string_equal(field_text(body, "kind"), "Status")) {
         /* The errors of authorization quote only the URL. */
         const bool is_public = has_public_bodies(request) || code == 404 ||
                                request->audit->decision == AUDIT_FORBIDDEN;

@@ -3,9 +3,9 @@
 
 #include "api/token.h"
 #include "authorize.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "request/routes.h"
 
@@ -13,7 +13,7 @@ static const struct model_kind_info *kind_of(const char *group, const char *plur
 {
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (strcmp(info->group, group) == 0 && strcmp(info->plural, plural) == 0)
+        if (string_equal(info->group, group) && string_equal(info->plural, plural))
             return info;
     }
     return NULL;
@@ -51,7 +51,7 @@ static bool find_provider_user(const json_t *spec, struct access_user *ret_user)
     bool is_found = false;
     *ret_user = (struct access_user){.role = ACCESS_NONE};
     JSON_ARRAY_FOREACH (group, json_object_get(spec, "groups")) {
-        is_found = is_found || strcmp(json_text(group), ACCESS_PROVIDER_GROUP) == 0;
+        is_found = is_found || string_equal(json_text(group), ACCESS_PROVIDER_GROUP);
         if (!string_has_prefix(json_text(group), "system:"))
             (void)access_add_group(ret_user, json_text(group));
     }

@@ -10,7 +10,6 @@
 #include "api/token.h"
 #include "api/token_keys.h"
 #include "authorize.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
@@ -217,13 +216,13 @@ static bool has_current_account(struct api *api, const json_t *about)
     const struct store_object *object =
         lookup_get(api->host.core, path.kind, path.namespace_name, path.name);
     if (object != NULL)
-        return strcmp(model_uid_format(object->uid, text), uid) == 0;
+        return string_equal(model_uid_format(object->uid, text), uid);
     if (!implicit_exists(api, &path))
         return false;
     if (field_text(about, "pod.uid")[0] != '\0')
         return true;
     json_auto_t *metadata = implicit_metadata(api, &path);
-    return strcmp(field_text(metadata, "uid"), uid) == 0;
+    return string_equal(field_text(metadata, "uid"), uid);
 }
 
 static struct access_creators token_creators(const json_t *claims)
@@ -278,7 +277,7 @@ json_t *access_token_claims(struct api *api, const char *token)
 bool access_has_audience(const json_t *claims, const char *audience)
 {
     JSON_ARRAY_FOREACH (item, json_object_get(claims, "aud"))
-        if (strcmp(json_text(item), audience) == 0)
+        if (string_equal(json_text(item), audience))
             return true;
     return false;
 }
@@ -327,7 +326,7 @@ static bool parse_user(const char *text, struct access_user *user)
         strlen(text + begin) >= sizeof(user->name) || !access_role_find(role, &user->role))
         return false;
     memcpy(user->name, text + begin, strlen(text + begin) + 1);
-    if (strcmp(namespace_name, "*") != 0)
+    if (!string_equal(namespace_name, "*"))
         memcpy(user->namespace_name, namespace_name, strlen(namespace_name) + 1);
     return true;
 }
@@ -385,7 +384,7 @@ static bool has_name(const struct access_user *user, const char *name)
 {
     buf_auto_t public_name = BUF_INIT;
     access_public_name(user, &public_name);
-    return strcmp(user->name, name) == 0 || strcmp(buf_text(&public_name), name) == 0;
+    return string_equal(user->name, name) || string_equal(buf_text(&public_name), name);
 }
 
 void access_find_name(struct api *api, const char *name, struct access_user *user)
@@ -443,7 +442,7 @@ static void impersonate(struct api_request *request)
     struct access_user *user = &request->user;
     const char *group = buf_text(&request->as_group);
     request->impersonating = access_is_owner(user) && request->as_user.size_bytes > 0 &&
-                             (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
+                             (group[0] == '\0' || string_has_prefix(group, "system:"));
     if (!request->impersonating)
         return;
     access_find_name(request->api, buf_text(&request->as_user), user);
@@ -451,7 +450,7 @@ static void impersonate(struct api_request *request)
     user->ends_wall_ms = request->caller.ends_wall_ms;
     user->bound_hash = request->caller.bound_hash;
     user->creators = request->caller.creators;
-    if (strcmp(group, "system:masters") == 0)
+    if (string_equal(group, "system:masters"))
         user->role = ACCESS_ADMIN;
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "rbac.h"
 #include "trust.h"
 
@@ -30,7 +31,7 @@ static const char *selected_name(const struct api_request *request)
 {
     static const char prefix[] = "metadata.name=";
     const char *selector = request_query(request, "fieldSelector");
-    if (selector == NULL || strncmp(selector, prefix, strlen(prefix)) != 0)
+    if (selector == NULL || !string_has_prefix(selector, prefix))
         return "";
     const char *name = selector + strlen(prefix);
     return strpbrk(name, ",=!\\/% \t\r\n") == NULL ? name : "";
@@ -57,10 +58,10 @@ struct access_attrs access_attrs_of(const struct api_request *request)
     /* The handlers of fixed routes may ignore the selector. */
     if (url->name[0] == '\0' && request->method == HTTP1_GET && request->route == NULL)
         attrs.name = selected_name(request);
-    if (strcmp(attrs.verb, "list") == 0 && request_flag(request, "watch"))
+    if (string_equal(attrs.verb, "list") && request_flag(request, "watch"))
         attrs.verb = "watch";
     /* As in Kubernetes, a Namespace object belongs to its own namespace. */
-    if (url->namespace_name[0] == '\0' && strcmp(url->resource, "namespaces") == 0)
+    if (url->namespace_name[0] == '\0' && string_equal(url->resource, "namespaces"))
         attrs.namespace_name = url->name;
     return attrs;
 }
@@ -91,7 +92,7 @@ static struct access_attrs required_attrs(const struct api_request *request)
         attrs.group = "networking.k8s.io";
         attrs.resource = "ingresses";
     } else if (request->rule == RULE_QUERY_HISTORY) { /* As for the current values. */
-        const bool is_usage = strcmp(request->name, "usage") == 0;
+        const bool is_usage = string_equal(request->name, "usage");
         attrs.verb = "list";
         attrs.group = is_usage ? "metrics.k8s.io" : "";
         attrs.resource = !is_usage ? "events" : attrs.namespace_name[0] != '\0' ? "pods" : "nodes";

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -51,7 +52,7 @@ bool credential_has_namespace(struct api *api, const json_t *credential)
 {
     char text[MODEL_UID_TEXT_BYTES];
     const char *bound = field_text(credential, "namespaceUID");
-    return bound[0] == '\0' || strcmp(bound, namespace_uid_of(api, credential, text)) == 0;
+    return bound[0] == '\0' || string_equal(bound, namespace_uid_of(api, credential, text));
 }
 
 void credentials_delete_namespace(struct api *api, const char *namespace_name)
@@ -59,7 +60,7 @@ void credentials_delete_namespace(struct api *api, const char *namespace_name)
     json_auto_t *keys = json_array();
     CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX) {
         json_auto_t *credential = model_body_parse(object->body);
-        if (strcmp(field_text(credential, "namespace"), namespace_name) == 0)
+        if (string_equal(field_text(credential, "namespace"), namespace_name))
             json_array_append_new(keys, json_string(object->key));
     }
     JSON_ARRAY_FOREACH (key, keys)

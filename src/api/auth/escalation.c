@@ -4,6 +4,7 @@
 #include "api/tenants.h"
 #include "api/token.h"
 #include "authorize.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/revision.h"
@@ -16,7 +17,7 @@ bool escalation_confines_token(const struct api_request *request, const char *na
     const struct access_user *user = &request->user;
     buf_auto_t account = BUF_INIT;
     buf_printf(&account, TOKEN_ACCOUNT "%s:%s", namespace_name, name);
-    bool renews = user->namespace_name[0] == '\0' && strcmp(user->name, buf_text(&account)) == 0;
+    bool renews = user->namespace_name[0] == '\0' && string_equal(user->name, buf_text(&account));
     return !access_is_owner(user) && !renews;
 }
 

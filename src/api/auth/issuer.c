@@ -4,10 +4,10 @@
 
 #include "api/token.h"
 #include "api/token_keys.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"

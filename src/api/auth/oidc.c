@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
@@ -83,8 +84,8 @@ static struct oidc *current_oidc(struct api *api)
     if (settings != NULL && oidc_settings_check(settings, &next.error) == 0)
         next.settings = json_incref(settings);
     if (json_equal(field_at(next.settings, "issuerURL"), field_at(oidc->settings, "issuerURL")) &&
-        strcmp(field_text(next.settings, "caBundle"), field_text(oidc->settings, "caBundle")) ==
-            0) {
+        string_equal(field_text(next.settings, "caBundle"),
+                     field_text(oidc->settings, "caBundle"))) {
         next.keys = oidc->keys;
         next.endpoints = json_incref(oidc->endpoints);
         oidc->keys = (struct jwt_keys){.count = 0};
@@ -260,7 +261,7 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
     (void)rbac_index_charge(api, OIDC_VERIFY_WORK);
     const enum jwt_verdict verdict = jwt_verify(&oidc->keys, token, &claims);
     if (verdict == JWT_VALID)
-        return strcmp(field_text(claims, "iss"), issuer) == 0 &&
+        return string_equal(field_text(claims, "iss"), issuer) &&
                oidc_accept(api, claims, ret_user, error) == 0;
     if (!jwt_mentions_issuer(token, issuer))
         return false;

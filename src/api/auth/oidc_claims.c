@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 #define OIDC_URL_BYTES_MAX 2048
@@ -127,7 +127,7 @@ bool oidc_claims_predate(const json_t *claims, wall_ms_t wall_ms)
 
 static bool names_are_emails(const json_t *settings)
 {
-    return strcmp(field_text(settings, "usernameClaim"), "email") == 0;
+    return string_equal(field_text(settings, "usernameClaim"), "email");
 }
 
 static void append_user_prefix(const json_t *settings, struct buf *name)
@@ -135,7 +135,7 @@ static void append_user_prefix(const json_t *settings, struct buf *name)
     const char *prefix = field_text(settings, "usernamePrefix");
     if (prefix[0] == '\0' && !names_are_emails(settings))
         buf_printf(name, "%s#", field_text(settings, "issuerURL"));
-    else if (strcmp(prefix, "-") != 0)
+    else if (!string_equal(prefix, "-"))
         buf_append_text(name, prefix);
 }
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/token.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "subjects.h"
 
@@ -68,7 +67,7 @@ static bool is_bound_by_name(const struct access_user *user, const struct access
                              bool within)
 {
     return user->namespace_name[0] == '\0' ||
-           (within && strcmp(user->namespace_name, attrs->namespace_name) == 0);
+           (within && string_equal(user->namespace_name, attrs->namespace_name));
 }
 
 static bool is_bindable(const struct access_user *user, const struct access_attrs *attrs)
@@ -107,7 +106,7 @@ static bool own_role_permits(struct api *api, const struct access_user *user,
 {
     const char *own = user->namespace_name;
     return user->role >= ACCESS_VIEW && query->is_custom &&
-           (own[0] == '\0' || strcmp(own, query->attrs->namespace_name) == 0) &&
+           (own[0] == '\0' || string_equal(own, query->attrs->namespace_name)) &&
            rule_set_permits(rbac_index_cluster_role(api, access_role_name(user->role))->rules,
                             query, own[0] != '\0');
 }
@@ -157,7 +156,7 @@ bool rbac_may_grant(struct api *api, const struct access_user *user, const char 
                     const struct access_attrs *attrs)
 {
     const bool by_name = is_bound_by_name(user, attrs, is_within_namespace(attrs));
-    const bool is_own = strcmp(user->namespace_name, namespace_name) == 0;
+    const bool is_own = string_equal(user->namespace_name, namespace_name);
     return access_permits(user, attrs) ||
            bindings_permit(api, user, attrs,
                            (struct rbac_reach){namespace_name, by_name, by_name || is_own});
@@ -173,7 +172,7 @@ json_t *rbac_namespaces(struct api *api, const struct access_user *user)
     rbac_identity_init(&identity, user);
     const struct rbac_subjects subjects = rbac_subjects_of(&identity, own[0] == '\0');
     for (const char *name = ""; (name = rbac_index_next_namespace(api, subjects, name)) != NULL;)
-        if (strcmp(name, own) != 0)
+        if (!string_equal(name, own))
             json_array_append_new(names, json_string(name));
     return names;
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -144,7 +143,7 @@ static void rbac_entry_read_binding(struct rbac_index *index, struct rbac_entry 
     JSON_ARRAY_FOREACH (item, subjects) {
         const struct rbac_subject subject = subject_read(item, entry->namespace_name, &name);
         rbac_entry_link(index, entry, subject.kind, subject.name);
-        if (subject_home(subject, home) && strcmp(home, entry->namespace_name) != 0 &&
+        if (subject_home(subject, home) && !string_equal(home, entry->namespace_name) &&
             !subject_is_named_by_tenant(subject, binding)) {
             rbac_entry_link(index, entry, RBAC_OUTSIDE, subject.name);
             rbac_entry_link(index, entry, RBAC_OUTSIDE, home);
@@ -191,7 +190,7 @@ static bool rbac_sync_object(struct rbac_sync *sync, const struct store_object *
     while (sync->next != NULL && strcmp(sync->next->key, object->key) < 0)
         sync->next = rbac_entry_remove(index, &index->stored, sync->next);
     struct rbac_entry *entry = sync->next;
-    if (entry == NULL || strcmp(entry->key, object->key) != 0) {
+    if (entry == NULL || !string_equal(entry->key, object->key)) {
         entry = rbac_entry_read(index, object);
     } else if (entry->version.hlc != object->version.hlc ||
                entry->version.node != object->version.node) {
@@ -344,7 +343,7 @@ const struct rbac_role *rbac_index_cluster_role(struct api *api, const char *nam
 static struct rbac_link *rbac_link_if_of(struct rbac_link *link, struct rbac_subject subject)
 {
     return link != NULL && link->subject.kind == subject.kind &&
-                   strcmp(link->subject.name, subject.name) == 0
+                   string_equal(link->subject.name, subject.name)
                ? link
                : NULL;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 
 /* The level that an action requires: a role, or cluster administrator. */
 enum level {
@@ -98,7 +99,7 @@ const char *access_role_name(enum access_role role)
 bool access_role_find(const char *name, enum access_role *ret_role)
 {
     for (int role = ACCESS_NONE; role <= ACCESS_ADMIN; role++)
-        if (strcmp(role_names[role], name) == 0) {
+        if (string_equal(role_names[role], name)) {
             *ret_role = (enum access_role)role;
             return true;
         }
@@ -117,12 +118,12 @@ static bool has_level(const struct access_user *user, enum level level)
 
 bool access_verb_reads(const char *verb)
 {
-    return strcmp(verb, "get") == 0 || strcmp(verb, "list") == 0 || strcmp(verb, "watch") == 0;
+    return string_equal(verb, "get") || string_equal(verb, "list") || string_equal(verb, "watch");
 }
 
 bool access_writes_status(const struct access_attrs *attrs)
 {
-    return !access_verb_reads(attrs->verb) && strcmp(attrs->subresource, "status") == 0;
+    return !access_verb_reads(attrs->verb) && string_equal(attrs->subresource, "status");
 }
 
 bool access_rule_is_bindable(enum access_rule rule)
@@ -144,16 +145,17 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
     enum level needed = reading ? LEVEL_VIEW : LEVEL_EDIT;
     if (attrs->path != NULL)
         return permits_path(user, attrs->rule);
-    if (strcmp(attrs->verb, "*") == 0 || strcmp(attrs->group, "*") == 0 ||
-        strcmp(attrs->resource, "*") == 0)
+    if (string_equal(attrs->verb, "*") || string_equal(attrs->group, "*") ||
+        string_equal(attrs->resource, "*"))
         return access_is_owner(user);
     /* An operator acts on its objects with its own permissions. As in Kubernetes, a role therefore
      * covers a custom resource only if a ClusterRole is aggregated into it (rbac.c). */
     if (model_group_is_custom(attrs->group))
         return access_is_owner(user);
     for (size_t i = 0; i < ARRAY_LENGTH(resources); i++) {
-        if (strcmp(resources[i].group, attrs->group) != 0 ||
-            (resources[i].resource != NULL && strcmp(resources[i].resource, attrs->resource) != 0))
+        if (!string_equal(resources[i].group, attrs->group) ||
+            (resources[i].resource != NULL &&
+             !string_equal(resources[i].resource, attrs->resource)))
             continue;
         needed = reading ? resources[i].read : resources[i].write;
         if (resources[i].anywhere)
@@ -165,14 +167,14 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
     if (access_writes_status(attrs))
         needed = LEVEL_OWNER;
     /* A binding is for schedulers. It skips admission, and could move a privileged pod. */
-    if (strcmp(attrs->subresource, "binding") == 0)
+    if (string_equal(attrs->subresource, "binding"))
         needed = LEVEL_OWNER;
     /* A GET request can change a pod's state, or read its secrets. */
     if (needed == LEVEL_VIEW && attrs->namespace_name[0] != '\0' &&
-        strcmp(attrs->subresource, "proxy") == 0)
+        string_equal(attrs->subresource, "proxy"))
         needed = LEVEL_EDIT;
     if (user->namespace_name[0] != '\0')
-        return strcmp(user->namespace_name, attrs->namespace_name) == 0 && has_level(user, needed);
+        return string_equal(user->namespace_name, attrs->namespace_name) && has_level(user, needed);
     /* Only cluster administrators may write cluster-scoped objects. */
     if (!reading && attrs->namespace_name[0] == '\0')
         needed = LEVEL_OWNER;

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/admission/grants.h"
 
 /* The work of preparing a query and checking it against a built-in level, and of checking one
@@ -87,7 +87,7 @@ struct rule_set *rule_set_new(const json_t *rules)
             const size_t size_bytes = strlen(item) + 1;
             terms[j] = rule_term_of(memcpy(text, item, size_bytes));
             text += size_bytes;
-            sorted->has_wildcard = sorted->has_wildcard || strcmp(item, "*") == 0;
+            sorted->has_wildcard = sorted->has_wildcard || string_equal(item, "*");
         }
         qsort(terms, sorted->count, sizeof(*terms), rule_term_compare);
         terms += sorted->count;
@@ -179,7 +179,7 @@ static bool rule_terms_match_path(const struct rule_terms *terms, struct rule_qu
         const size_t length = strlen(item);
         query->work_count += 1 + length / 32;
         if (length > 0 && (item[length - 1] == '*' ? strncmp(item, path, length - 1) == 0
-                                                   : strcmp(item, path) == 0))
+                                                   : string_equal(item, path)))
             return true;
     }
     return false;

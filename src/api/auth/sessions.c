@@ -12,6 +12,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "bearer.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -102,7 +103,7 @@ static bool session_open(struct api *api, const char *token, struct session *ret
 static bool session_allows(const struct session *session, const struct api_request *request)
 {
     if (field_true(session->slot, "link"))
-        return request->method == HTTP1_POST && strcmp(request->path, SESSION_PATH) == 0;
+        return request->method == HTTP1_POST && string_equal(request->path, SESSION_PATH);
     /* A browser must never load a pod's content from the origin that holds the session. */
     return request->tail == NULL;
 }
@@ -149,7 +150,7 @@ static void consider_slot(struct choice *choice, const struct store_object *obje
     if (number >= choice->next_number)
         choice->next_number = number + 1;
     bool is_open = end_of(slot) > choice->now_wall_ms;
-    bool is_own = strcmp(field_text(slot, "user"), choice->user) == 0;
+    bool is_own = string_equal(field_text(slot, "user"), choice->user);
     choice->own_count += is_own && is_open;
     if (is_recent(slot, choice->now_wall_ms)) {
         choice->recent_count += is_own;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/token.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/authors.h"
 
@@ -12,9 +12,9 @@ struct rbac_subject subject_read(const json_t *subject, const char *namespace_na
                                  struct buf *name)
 {
     const char *kind = field_text(subject, "kind"), *own = field_text(subject, "namespace");
-    const bool is_group = strcmp(kind, "Group") == 0;
+    const bool is_group = string_equal(kind, "Group");
     buf_clear(name);
-    if (!is_group && strcmp(kind, "User") != 0)
+    if (!is_group && !string_equal(kind, "User"))
         buf_printf(name, TOKEN_ACCOUNT "%s:", own[0] != '\0' ? own : namespace_name);
     buf_append_text(name, field_text(subject, "name"));
     return (struct rbac_subject){is_group ? RBAC_GROUP : RBAC_USER, buf_text(name)};

@@ -5,7 +5,6 @@
 
 #include "api/tenants.h"
 #include "api/token.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -36,7 +35,7 @@ struct trust trust_parse(struct bytes namespace_body)
         USED_BY_TENANTS};
     (void)slice_text(slice_annotation(namespace_body, MODEL_ANNOTATION_USED_BY), text,
                      sizeof(text));
-    while (trust.usage > USED_BY_NOBODY && strcmp(trust_usage_names[trust.usage], text) != 0)
+    while (trust.usage > USED_BY_NOBODY && !string_equal(trust_usage_names[trust.usage], text))
         trust.usage--;
     return trust;
 }
@@ -131,7 +130,7 @@ static bool find_root_pod(const struct trust_search *search,
     buf_auto_t reason = BUF_INIT;
     struct model_key key;
     if (model_workload_key(assignment->workload_key, &key) &&
-        strcmp(key.namespace_name, search->namespace_name) == 0 &&
+        string_equal(key.namespace_name, search->namespace_name) &&
         trust_pod_has_root(search->api, search->namespace_name, assignment, &reason))
         buf_append_bytes(search->found, assignment->workload_key);
     return search->found->size_bytes == 0;
@@ -235,7 +234,7 @@ static bool find_account_workload(void *context, const struct store_object *obje
         slice_text(slice_member(slice_from_member(pod, "spec"), "serviceAccountName"), name,
                    sizeof(name)) &&
         name[0] != '\0';
-    if (search->name == NULL || strcmp(search->name, has_name ? name : "default") == 0)
+    if (search->name == NULL || string_equal(search->name, has_name ? name : "default"))
         search->is_found = true;
     return !search->is_found;
 }
@@ -243,7 +242,7 @@ static bool find_account_workload(void *context, const struct store_object *obje
 bool trust_is_idle_account(struct api *api, const char *namespace_name, struct rbac_subject subject)
 {
     char home[SUBJECT_HOME_BYTES];
-    if (!subject_home(subject, home) || strcmp(home, namespace_name) != 0 ||
+    if (!subject_home(subject, home) || !string_equal(home, namespace_name) ||
         rbac_index_find_outside(api, subject.name) != NULL)
         return false;
     struct account_search search = {
@@ -258,10 +257,10 @@ bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
 {
     char home[SUBJECT_HOME_BYTES];
     if (subject_home(subject, home))
-        return strcmp(home, namespace_name) != 0 && rbac_index_find_outside(api, home) == NULL;
+        return !string_equal(home, namespace_name) && rbac_index_find_outside(api, home) == NULL;
     return !string_has_prefix(subject.name, "system:") ||
-           strcmp(subject.name, SUBJECT_EVERYONE) == 0 ||
-           strcmp(subject.name, SUBJECT_ACCOUNTS) == 0;
+           string_equal(subject.name, SUBJECT_EVERYONE) ||
+           string_equal(subject.name, SUBJECT_ACCOUNTS);
 }
 
 static void find_bound_tenant(void *context, struct rbac_subject subject, const char *binding)
@@ -277,9 +276,9 @@ static bool find_tenant_credential(const struct trust_search *search,
 {
     char scope[MODEL_NAMESPACE_CHARS_MAX + 1], role[8];
     if (slice_text(slice_member(object->body, "namespace"), scope, sizeof(scope)) &&
-        strcmp(scope, search->namespace_name) == 0 &&
+        string_equal(scope, search->namespace_name) &&
         slice_text(slice_member(object->body, "role"), role, sizeof(role)) &&
-        (strcmp(role, "edit") == 0 || strcmp(role, "admin") == 0))
+        (string_equal(role, "edit") || string_equal(role, "admin")))
         buf_printf(search->found, "the credential %s", object->key + strlen(ACCESS_PREFIX));
     return search->found->size_bytes == 0;
 }
@@ -337,7 +336,7 @@ static bool is_trusted_account(struct api *api, const struct access_user *user,
     return subject_home(subject, home) && !trust_is_idle_account(api, namespace_name, subject) &&
            ((user->namespace_name[0] == '\0' && rbac_index_find_outside(api, user->name) != NULL) ||
             trust_is_granted(api, home) ||
-            (strcmp(home, namespace_name) == 0 && !trust_find_tenant(api, home, &who)));
+            (string_equal(home, namespace_name) && !trust_find_tenant(api, home, &who)));
 }
 
 bool trust_forbids(struct api *api, const struct access_user *user,

@@ -43,7 +43,7 @@ void trust_note_usage(struct api_request *request, const char *namespace_name,
     const char *dry_run = request_query(request, "dryRun");
     /* A dry run of these still returns a valid token. */
     const bool issues_token =
-        request->url.resource == NULL || strcmp(request->url.subresource, "token") == 0;
+        request->url.resource == NULL || string_equal(request->url.subresource, "token");
     if ((dry_run != NULL && dry_run[0] != '\0' && !issues_token) ||
         trust_of(request->api, namespace_name).usage >= usage ||
         !namespace_exists(request->api, namespace_name) ||

@@ -79,13 +79,13 @@ static void append_expression(const json_t *expression, struct buf *text)
 {
     const char *operator= field_text(expression, "operator");
     const json_t *values = json_object_get(expression, "values");
-    buf_printf(text, ",%s%s", strcmp(operator, "DoesNotExist") == 0 ? "!" : "",
+    buf_printf(text, ",%s%s", string_equal(operator, "DoesNotExist") ? "!" : "",
                field_text(expression, "key"));
     for (size_t i = 0; i < json_array_size(values); i++)
         buf_printf(text, "%s%s%s",
-                   i > 0                         ? ","
-                   : strcmp(operator, "In") == 0 ? " in ("
-                                                 : " notin (",
+                   i > 0                          ? ","
+                   : string_equal(operator, "In") ? " in ("
+                                                  : " notin (",
                    json_text(json_array_get(values, i)),
                    i + 1 == json_array_size(values) ? ")" : "");
 }

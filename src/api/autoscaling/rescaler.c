@@ -64,7 +64,7 @@ static void on_response(void *user, const struct api_request *request)
 {
     struct rescale *write = user;
     json_auto_t *json = json_loads(buf_text(&request->response.body), 0, NULL);
-    const bool failed = strcmp(field_text(json, "kind"), "Scale") != 0;
+    const bool failed = !string_equal(field_text(json, "kind"), "Scale");
     buf_auto_t message = BUF_INIT;
     if (failed)
         buf_printf(&message, "Cannot scale the target: %s", field_text(json, "message"));
@@ -127,8 +127,8 @@ static bool is_writing(const struct rescaler *rescaler, const struct model_key *
 {
     const struct rescale *write = NULL;
     LIST_FOREACH (write, &rescaler->writes, link)
-        if (strcmp(write->autoscaler.name, autoscaler->name) == 0 &&
-            strcmp(write->autoscaler.namespace_name, autoscaler->namespace_name) == 0)
+        if (string_equal(write->autoscaler.name, autoscaler->name) &&
+            string_equal(write->autoscaler.namespace_name, autoscaler->namespace_name))
             break;
     return write != NULL;
 }

@@ -1,7 +1,7 @@
 /* Holds a request until the cache has what it needs, and then restarts it. */
 #include <stdlib.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "cache.h"
 #include "watch/watches.h"
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "cache.h"
@@ -29,13 +28,13 @@
 
 static bool covers(const struct scope *scope, const char *namespace_name)
 {
-    return scope->namespace_name[0] == '\0' || strcmp(scope->namespace_name, namespace_name) == 0;
+    return scope->namespace_name[0] == '\0' || string_equal(scope->namespace_name, namespace_name);
 }
 
 struct scope *scope_use(struct cache *cache, const char *namespace_name)
 {
     struct scope *scope = TAILQ_FIRST(&cache->scopes);
-    while (scope != NULL && strcmp(scope->namespace_name, namespace_name) != 0)
+    while (scope != NULL && !string_equal(scope->namespace_name, namespace_name))
         scope = TAILQ_NEXT(scope, link);
     if (scope == NULL && cache->scopes_count == SCOPES_MAX)
         return NULL;
@@ -84,7 +83,7 @@ static bool is_in_use(const struct cache *cache, const struct scope *scope)
         const struct resource_path *subject = &request->subject;
         if (request_is_running(request) && subject->kind == cache->kind && subject->name == NULL &&
             request->method != HTTP1_POST &&
-            strcmp(subject->namespace_name, scope->namespace_name) == 0)
+            string_equal(subject->namespace_name, scope->namespace_name))
             return true;
     }
     return false;

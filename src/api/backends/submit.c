@@ -36,8 +36,8 @@ static int check_preconditions(const struct core_request *request, const struct 
     if (live == NULL && request->verb == CORE_DELETE)
         return error_set(error, ERROR_NOT_FOUND, "not found");
     if (request->precondition_uid != NULL &&
-        strcmp(model_uid_format(request->precondition_uid, uid),
-               field_text(live, "metadata.uid")) != 0)
+        !string_equal(model_uid_format(request->precondition_uid, uid),
+                      field_text(live, "metadata.uid")))
         return error_set(error, ERROR_CONFLICT, "precondition failed: the object's UID is not %s",
                          uid);
     /* As in Kubernetes, an update of a missing Lease or Event creates it, whatever its version. */

@@ -5,6 +5,7 @@
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "service/service.h"
 
@@ -20,7 +21,7 @@ static void append_escaped(struct buf *out, const char *text, size_t length)
 
 static int read_url(struct call_destination *destination, const char *url, struct error *error)
 {
-    if (strncmp(url, SCHEME, strlen(SCHEME)) != 0)
+    if (!string_has_prefix(url, SCHEME))
         return error_set(error, ERROR_INVALID, "the URL must start with " SCHEME);
     const char *authority = url + strlen(SCHEME), *path = authority + strcspn(authority, "/");
     append_escaped(&destination->authority, authority, (size_t)(path - authority));

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define COUNTER_BITS 16
 #define COUNTER_MASK ((UINT64_C(1) << COUNTER_BITS) - 1)
@@ -86,7 +87,7 @@ struct logged_object *change_log_object(const struct change_log *log, enum model
                                         const char *key)
 {
     struct logged_object *object = change_log_object_from(log, kind, key);
-    return object != NULL && strcmp(key, object->key) == 0 ? object : NULL;
+    return object != NULL && string_equal(key, object->key) ? object : NULL;
 }
 
 struct logged_object *change_log_object_from(const struct change_log *log, enum model_kind kind,

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "notes.h"
 
@@ -43,7 +44,7 @@ struct note *note_next(struct note *note)
 struct note *note_find(const struct changes *changes, const char *key)
 {
     struct note *note = note_from(changes, key);
-    return note != NULL && strcmp(key, note->key) == 0 ? note : NULL;
+    return note != NULL && string_equal(key, note->key) ? note : NULL;
 }
 
 static struct note *note_add(struct changes *changes, const struct model_kind_info *kind,

@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "calls/call.h"
 #include "definitions.h"
 #include "lookup/lookup.h"
@@ -49,7 +49,7 @@ static bool is_in_other_version(const struct model_kind_info *kind, const json_t
     const char *api_version = field_text(object, "apiVersion");
     return kind->custom != NULL && string_has_prefix(api_version, kind->group) &&
            api_version[strlen(kind->group)] == '/' && !quarantine_is_marked(object) &&
-           (strcmp(api_version, kind->api_version) != 0 || status_version(object)[0] != '\0');
+           (!string_equal(api_version, kind->api_version) || status_version(object)[0] != '\0');
 }
 
 bool conversion_is_needed(const struct model_kind_info *kind, const json_t *object)
@@ -82,7 +82,7 @@ static bool takes_step(const struct conversion *conversion, const json_t *object
                        const char *api_version)
 {
     return (status_version(object)[0] != '\0') == conversion->joins_status &&
-           strcmp(next_version(conversion, object), api_version) == 0;
+           string_equal(next_version(conversion, object), api_version);
 }
 
 static const char *new_uid(struct api *api, char text[static MODEL_UID_TEXT_BYTES])

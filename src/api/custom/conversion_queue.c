@@ -1,7 +1,7 @@
 /* Converts the items of a list or watch in batches. */
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "conversion.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_writer.h"

@@ -7,6 +7,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
@@ -88,7 +89,7 @@ void definition_finish(struct api *api, struct model_object *object)
     if (!update_init(api, object, &update))
         return;
     const char *storage = update.after.storage->info.version;
-    if (strcmp(storage, update.before->storage->info.version) == 0) {
+    if (string_equal(storage, update.before->storage->info.version)) {
         insert_record(object, slice_member(update.current->body, "shoal"));
     } else {
         buf_auto_t text = BUF_INIT;

@@ -89,7 +89,7 @@ static void claim_name(struct definition *definition, size_t field, const char *
     const json_t *holder = json_object_get(taken, buf_text(&text));
     if (holder == NULL) {
         json_object_set_new(taken, buf_text(&text), json_string(definition->name));
-    } else if (strcmp(json_text(holder), definition->name) != 0 && definition->conflict == NULL) {
+    } else if (!string_equal(json_text(holder), definition->name) && definition->conflict == NULL) {
         definition->conflict = name;
         definition->conflict_reason = name_fields[field].reason;
         definition->is_established = !name_fields[field].is_essential;
@@ -150,7 +150,7 @@ static struct definition *find_among(struct definition *const *items, size_t cou
 {
     size_t at;
     BISECT(at, count, strcmp(items[at]->name, name) < 0);
-    return at < count && strcmp(items[at]->name, name) == 0 ? items[at] : NULL;
+    return at < count && string_equal(items[at]->name, name) ? items[at] : NULL;
 }
 
 /* Returns `known` if it still describes the object, or else a new definition or NULL. */
@@ -274,7 +274,7 @@ const struct model_kind_info *definitions_resolve(struct api_request *request)
             ? model_definition_version(&definition->model, url->version)
             : NULL;
     /* Authorization has used the URL's group and namespace, so both must be the real ones. */
-    if (version == NULL || strcmp(version->info.group, url->group) != 0 ||
+    if (version == NULL || !string_equal(version->info.group, url->group) ||
         (!version->info.namespaced && url->namespace_name[0] != '\0'))
         return NULL;
     definitions_release(request);
@@ -312,7 +312,7 @@ const struct model_kind_info *definitions_kind_of_type(struct api *api, const ch
     const struct definitions *definitions = refreshed(api);
     for (size_t i = 0; i < definitions->current_count; i++)
         if (definitions->current[i]->is_established &&
-            strcmp(definitions->current[i]->model.key_type, key_type) == 0)
+            string_equal(definitions->current[i]->model.key_type, key_type))
             return &definitions->current[i]->model.storage->info;
     return NULL;
 }

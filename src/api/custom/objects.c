@@ -1,6 +1,7 @@
 /* Reads and writes custom objects with the schema of their definition. */
 #include <string.h>
 
+#include "base/text.h"
 #include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
@@ -95,7 +96,7 @@ void custom_present(struct api *api, const struct store_object *object,
         return;
     }
     const bool is_mixed = status.counts && status.api_version[0] != '\0' &&
-                          strcmp(status.api_version, api_version) != 0;
+                          !string_equal(status.api_version, api_version);
     json_t *foreign = is_mixed ? model_json_copy(json_object_get(json, "status")) : NULL;
     json_object_set_new(json, "apiVersion", json_string(api_version));
     if (stored != NULL)

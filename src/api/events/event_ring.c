@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -59,10 +58,10 @@ void event_ring_free(struct event_ring *ring)
  * "back-off 10 s" and "back-off 20 s". */
 static bool repeats(const struct entry *entry, const struct api_object_event *event)
 {
-    return entry->kind == event->kind && strcmp(entry->uid, event->uid) == 0 &&
-           strcmp(entry->reason, event->reason) == 0 &&
-           strcmp(entry->container, event->container) == 0 && entry->warning == event->warning &&
-           (event->warning || strcmp(entry->message, event->message) == 0);
+    return entry->kind == event->kind && string_equal(entry->uid, event->uid) &&
+           string_equal(entry->reason, event->reason) &&
+           string_equal(entry->container, event->container) && entry->warning == event->warning &&
+           (event->warning || string_equal(entry->message, event->message));
 }
 
 /* Removes and returns the entry at `index`, shifting later entries down. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 
 void event_store_init(struct event_store *store)
 {
@@ -41,7 +42,7 @@ void event_store_fini(struct event_store *store)
 struct event_namespace *event_store_namespace(struct event_store *store, const char *name)
 {
     struct event_namespace *namespace = TAILQ_FIRST(&store->namespaces);
-    while (namespace != NULL && strcmp(namespace->name, name) != 0)
+    while (namespace != NULL && !string_equal(namespace->name, name))
     namespace = TAILQ_NEXT(namespace, link);
     return namespace;
 }

@@ -352,9 +352,9 @@ static bool is_in_right_namespace(const json_t *event)
     const char *involved = field_text(event, "involvedObject.namespace");
     bool has_time = field_text(event, "eventTime")[0] != '\0';
     if (involved[0] != '\0')
-        return has_time || strcmp(own, involved) == 0;
-    return strcmp(own, MODEL_NAMESPACE_DEFAULT) == 0 ||
-           (has_time && strcmp(own, "kube-system") == 0);
+        return has_time || string_equal(own, involved);
+    return string_equal(own, MODEL_NAMESPACE_DEFAULT) ||
+           (has_time && string_equal(own, "kube-system"));
 }
 
 static bool admit(struct api_request *request, const json_t *event)

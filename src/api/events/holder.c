@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "events_internal.h"
 #include "history/history.h"
 #include "shoal/leases.h"
@@ -30,7 +31,7 @@ static void select_in(struct events *events, struct event_namespace *namespace,
             (query->within_ms != 0 && now_boot_ms - entry->stored_boot_ms > query->within_ms))
             return;
         if ((query->name != NULL &&
-             strcmp(strrchr(entry->object.key, '/') + 1, query->name) != 0) ||
+             !string_equal(strrchr(entry->object.key, '/') + 1, query->name)) ||
             held_is_obsolete(events, namespace->name, entry))
             continue;
         const struct text_object event = text_entry_object(entry, now_boot_ms);
@@ -49,7 +50,7 @@ void held_select(struct events *events, const struct held_query *query,
         TAILQ_FOREACH (namespace, &events->store.namespaces, link)
             shares_count++;
     TAILQ_FOREACH (namespace, &events->store.namespaces, link)
-        if (all || strcmp(namespace->name, query->namespace_name) == 0)
+        if (all || string_equal(namespace->name, query->namespace_name))
             select_in(events, namespace, query,
                       query->bytes_max / (shares_count > 0 ? shares_count : 1), ret_events);
 }
@@ -100,7 +101,7 @@ static uint64_t query_number(const struct api_request *request, const char *name
 
 static const char *namespace_of(const struct api_request *request)
 {
-    return strcmp(request->name, "-") == 0 ? "" : request->name;
+    return string_equal(request->name, "-") ? "" : request->name;
 }
 
 /* Responds with the Events, and frees them. */

@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/status/kept_files.h"
 #include "base/pod_rules.h"
+#include "base/status/kept_files.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -81,7 +81,7 @@ static void note_wait(struct fact_scan *fact_scan, const struct wire_container_s
     char message[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX + 1];
     copy(container->reason, reason, sizeof(reason));
     copy(container->message, message, sizeof(message));
-    if (strcmp(reason, "CrashLoopBackOff") == 0) {
+    if (string_equal(reason, "CrashLoopBackOff")) {
         message[0] = message[0] == 'b' ? 'B' : message[0]; /* Capitalize "back-off ...". */
         note(fact_scan, true, "BackOff", container->restarts, "%s", message);
     } else if (strstr(reason, "Error") != NULL) {
@@ -136,18 +136,19 @@ static void note_pull(struct fact_scan *fact_scan, const char *message)
 static void note_problem(struct fact_scan *fact_scan, const char *reason, const char *message)
 {
     uint64_t hash = hash64(message, strlen(message), 0);
-    if (strcmp(reason, "Pulling") == 0)
+    if (string_equal(reason, "Pulling"))
         note_pull(fact_scan, message);
-    else if (strcmp(reason, "ErrImagePull") == 0)
+    else if (string_equal(reason, "ErrImagePull"))
         note(fact_scan, true, "Failed", hash, "Failed to pull %s", message);
-    else if (strcmp(reason, "ImagePullBackOff") == 0)
+    else if (string_equal(reason, "ImagePullBackOff"))
         note(fact_scan, true, "BackOff", hash, "Back-off pulling %s", message);
-    else if (strcmp(reason, "Evicted") == 0 || strcmp(reason, "FailedCreatePodSandBox") == 0)
-        note(fact_scan, true, strcmp(reason, "Evicted") == 0 ? "Evicted" : "FailedCreatePodSandBox",
-             hash, "%s", message);
-    else if (strcmp(reason, "FailedMount") == 0)
+    else if (string_equal(reason, "Evicted") || string_equal(reason, "FailedCreatePodSandBox"))
+        note(fact_scan, true,
+             string_equal(reason, "Evicted") ? "Evicted" : "FailedCreatePodSandBox", hash, "%s",
+             message);
+    else if (string_equal(reason, "FailedMount"))
         note(fact_scan, true, "FailedMount", hash, "%s", message);
-    else if (strstr(reason, "Err") != NULL || strcmp(reason, "InvalidImageName") == 0)
+    else if (strstr(reason, "Err") != NULL || string_equal(reason, "InvalidImageName"))
         note(fact_scan, true, "Failed", hash, "Error: %s", message);
 }
 
@@ -180,7 +181,7 @@ void facts_of_assignment(struct facts *facts, const struct wire_assignment *assi
         assignment->phase <= WIRE_POD_PHASE_RUNNING)
         note(&fact_scan, false, "Killing", 0, "Stopping the pod%s%s",
              message[0] != '\0' ? ": " : "", message);
-    else if (assignment->containers_count == 0 || strcmp(reason, "Evicted") == 0)
+    else if (assignment->containers_count == 0 || string_equal(reason, "Evicted"))
         note_problem(&fact_scan, reason, message);
     *facts = fact_scan.now;
 }

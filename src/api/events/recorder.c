@@ -269,7 +269,7 @@ static void follow(struct api *api, const char *key)
 {
     struct recorder *recorder = api->recorder;
     for (size_t i = 0; i < recorder->followed_count; i++)
-        if (strcmp(recorder->followed[i].key, key) == 0)
+        if (string_equal(recorder->followed[i].key, key))
             drop_followed(recorder, i);
     if (recorder->followed_count == FOLLOWED_MAX)
         drop_followed(recorder, 0);
@@ -302,7 +302,7 @@ struct ingress_problems {
 static void record_ingress_problem(void *context, const char *reason, const char *message)
 {
     struct ingress_problems *problems = context;
-    if (strcmp(reason, problems->last_reason) != 0)
+    if (!string_equal(reason, problems->last_reason))
         emit_workload(problems->api, problems->object, true, reason, message);
     problems->last_reason = reason;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "floating.h"
 #include "model/decode/address_pool.h"
 
@@ -125,7 +126,7 @@ bool addresspool_admit(struct api_request *request, const struct model_object *o
     }
     CORE_OBJECTS_FOREACH (pool, request->api->host.core,
                           model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
-        if (strcmp(pool->key, key) == 0)
+        if (string_equal(pool->key, key))
             stored_count = size_of(pool->body);
         else
             others_count += size_of(pool->body);

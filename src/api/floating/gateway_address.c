@@ -2,6 +2,7 @@
  * a write stores the address in an annotation. */
 #include <string.h>
 
+#include "base/text.h"
 #include "floating.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
@@ -30,7 +31,7 @@ static bool draft_may_have(const struct gateway_draft *draft, uint32_t ip)
 {
     const struct floating_address *used = services_floating_at(draft->services, ip);
     return ip != 0 && services_pools_permit(draft->services, draft->namespace_name, ip) &&
-           (used != NULL ? strcmp(used->gateway, draft->key) == 0
+           (used != NULL ? string_equal(used->gateway, draft->key)
                          : !floating_is_reserved(draft->nodes, ip) &&
                                !services_floating_is_withheld(draft->services, ip));
 }
@@ -85,12 +86,12 @@ bool floating_assign_gateway(struct api_request *request, const struct resource_
     const struct model_kind_info *gateway = &model_gateway_kinds[MODEL_GATEWAY].info;
     struct arena arena;
     uint32_t ip = 0;
-    if (strcmp(path->kind->key_type, gateway->key_type) != 0 ||
+    if (!string_equal(path->kind->key_type, gateway->key_type) ||
         !model_gateway_key(MODEL_GATEWAY, draft.namespace_name, draft.name, draft.key))
         return true;
     draft.services = core_services(core);
     draft.stored = services_gateway_report(draft.services, draft.key);
-    if (strcmp(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE) == 0) {
+    if (string_equal(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE)) {
         model_service_set_floating_ip(json, 0);
         return true;
     }

@@ -2,6 +2,7 @@
  * address in an annotation, so it stays the same for the life of the Service. */
 #include <string.h>
 
+#include "base/text.h"
 #include "floating.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
@@ -19,7 +20,7 @@ struct assignment {
 
 static bool is_load_balancer(const json_t *service)
 {
-    return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0;
+    return string_equal(field_text(service, "spec.type"), "LoadBalancer");
 }
 
 /* Sharing depends on defaults and normalized values, which the document does not have yet. Returns
@@ -134,7 +135,7 @@ static uint32_t allocate(const struct assignment *assignment, const char *given)
     if (find_obstacle(assignment, assignment->stored_ip) == NULL ||
         (has_address(assignment, assignment->stored_ip) &&
          find_other_user(assignment, assignment->stored_ip) != NULL &&
-         strcmp(given, MODEL_FLOATING_ADDRESS_AUTO) != 0))
+         !string_equal(given, MODEL_FLOATING_ADDRESS_AUTO)))
         return assignment->stored_ip;
     /* Clients of a Service on the nodes' addresses would lose it if it moved unasked. */
     if (assignment->stored != NULL && assignment->stored_ip == 0 && given[0] == '\0')
@@ -164,7 +165,7 @@ static void warn_of_pool_name(struct api_request *request, const json_t *json)
 /* Returns true if a Service that has no address asks not to get one with this write. */
 static bool declines_address(const json_t *json, const json_t *stored)
 {
-    return strcmp(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE) == 0 &&
+    return string_equal(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE) &&
            model_service_floating_annotation(stored)[0] == '\0';
 }
 

@@ -1,8 +1,8 @@
 #include "history_store.h"
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define HISTORY_MAGIC "shoal history 1\n"
 /* What the allocator adds to the three blocks of an entry, or the two of a partition. */

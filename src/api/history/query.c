@@ -64,8 +64,8 @@ static struct history_result *history_result_new(struct api_request *request)
     const char *subject = history_parameter(request, "for");
     const uint64_t since_s = strtoull(history_parameter(request, "sinceSeconds"), NULL, 10);
     const wall_ms_t now_wall_ms = api_now(request->api).wall_ms;
-    const bool is_usage = strcmp(request->name, HISTORY_USAGE) == 0;
-    if (!is_usage && strcmp(request->name, HISTORY_WARNINGS) != 0) {
+    const bool is_usage = string_equal(request->name, HISTORY_USAGE);
+    if (!is_usage && !string_equal(request->name, HISTORY_WARNINGS)) {
         respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
         return NULL;
     }

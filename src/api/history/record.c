@@ -192,7 +192,7 @@ void history_add_event(struct api *api, const json_t *event, bool is_own)
 {
     history_draft_auto_t draft = {.api = api};
     const wall_ms_t now_wall_ms = api_now(api).wall_ms;
-    if (strcmp(field_text(event, "type"), "Warning") != 0 ||
+    if (!string_equal(field_text(event, "type"), "Warning") ||
         !draft_in(&draft, HISTORY_WARNINGS, field_text(event, "metadata.namespace")))
         return;
     /* The warnings about nodes are in the default namespace, whose users must not displace them. */

@@ -27,7 +27,7 @@ bool apiservices_is_builtin(const char *name)
 {
     const char *group = group_of(name);
     return strchr(name, '.') != NULL && !model_group_is_custom(group) &&
-           strcmp(group, MODEL_RESOURCE_METRICS_GROUP) != 0;
+           !string_equal(group, MODEL_RESOURCE_METRICS_GROUP);
 }
 
 static json_t *local_status(wall_ms_t since_wall_ms)
@@ -42,7 +42,7 @@ json_t *apiservice_status(struct api *api, const struct store_object *object)
 {
     const struct extension *extension = NULL;
     while ((extension = extensions_next(api, extension)) != NULL)
-        if (strcmp(extension->key, object->key) == 0)
+        if (string_equal(extension->key, object->key))
             break;
     if (extension == NULL)
         return local_status(object->created_wall_ms);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
@@ -23,7 +24,7 @@ const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *
     const size_t length = strchr(api_version, '/') != NULL ? strcspn(api_version, "/") : 0;
     const struct model_kind_info *kind = NULL;
     for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
-        if (strcmp(kind->name, field_text(reference, "kind")) == 0 &&
+        if (string_equal(kind->name, field_text(reference, "kind")) &&
             strlen(kind->group) == length && strncmp(kind->group, api_version, length) == 0)
             break;
     return kind;
@@ -57,7 +58,7 @@ static bool is_of_rival(struct api *api, const struct store_object *autoscaler,
                         struct bytes decision)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    return model_owners_of(decision, owners) > 0 && strcmp(owners[0].key, autoscaler->key) != 0 &&
+    return model_owners_of(decision, owners) > 0 && !string_equal(owners[0].key, autoscaler->key) &&
            model_key_kind(owners[0].key) == model_key_kind(autoscaler->key) &&
            core_get(api->host.core, owners[0].key) != NULL;
 }
@@ -72,7 +73,7 @@ static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *statu
         {"ScaleDownLimit", "the desired count is falling faster than behavior.scaleDown allows"},
     };
     size_t at = ARRAY_LENGTH(reasons) - 1;
-    while (at > 0 && strcmp(limit, reasons[at][0]) != 0)
+    while (at > 0 && !string_equal(limit, reasons[at][0]))
         at--;
     present_condition(status, "ScalingLimited", at > 0, reasons[at][0], reasons[at][1],
                       since_wall_ms);

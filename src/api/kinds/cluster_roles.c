@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "changes/changes.h"
@@ -49,7 +48,7 @@ static const struct {
 static size_t builtin_find(const char *name)
 {
     size_t index = 0;
-    while (index < BUILTINS_COUNT && strcmp(builtins[index].name, name) != 0)
+    while (index < BUILTINS_COUNT && !string_equal(builtins[index].name, name))
         index++;
     return index;
 }
@@ -246,7 +245,7 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
 bool rbac_role_key(const json_t *binding, const char *namespace_name,
                    char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    const bool is_local = strcmp(field_text(binding, "roleRef.kind"), "ClusterRole") != 0;
+    const bool is_local = !string_equal(field_text(binding, "roleRef.kind"), "ClusterRole");
     struct model_key key;
     if (!model_key_set(&key, is_local ? MODEL_KIND_ROLE : MODEL_KIND_CLUSTERROLE,
                        is_local ? namespace_name : "", field_text(binding, "roleRef.name")))

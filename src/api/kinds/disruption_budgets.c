@@ -19,7 +19,7 @@ bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
 {
     uint8_t uid[16] = {0};
     (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
-    return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
+    return string_equal(field_condition(pod, "Ready"), "True") &&
            field_at(pod, "metadata.deletionTimestamp") == NULL &&
            !core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
 }

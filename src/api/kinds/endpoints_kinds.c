@@ -214,7 +214,7 @@ static json_t *find_generated_slice(struct api *api, const char *namespace_name,
     bool exists = index < endpoints_slices_count(api, service);
     if (exists)
         endpoints_slice_name(service, index, &own_name);
-    json_t *found = exists && strcmp(buf_text(&own_name), name) == 0
+    json_t *found = exists && string_equal(buf_text(&own_name), name)
                         ? with_revision(endpoints_present_slice(api, service, index))
                         : NULL;
     arena_fini(&arena);

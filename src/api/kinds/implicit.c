@@ -17,7 +17,7 @@ const struct implicit *implicit_next(const struct model_kind_info *kind, const c
 {
     const struct implicit *implicit = after != NULL ? after->next : api_kind(kind)->implicit;
     while (implicit != NULL && implicit->namespace_name != NULL &&
-           strcmp(implicit->namespace_name, namespace_name) != 0)
+           !string_equal(implicit->namespace_name, namespace_name))
         implicit = implicit->next;
     return implicit;
 }
@@ -27,7 +27,7 @@ static const struct implicit *implicit_at(const struct resource_path *path)
     const struct implicit *implicit = NULL;
     while (path->name != NULL &&
            (implicit = implicit_next(path->kind, path->namespace_name, implicit)) != NULL)
-        if (strcmp(implicit->name, path->name) == 0)
+        if (string_equal(implicit->name, path->name))
             break;
     return implicit;
 }
@@ -159,7 +159,7 @@ static bool emit_all(struct merge *merge, const char *prefix)
                           .is_raw = true) {
         if (!emit_implicit(merge, object->key))
             return false;
-        const bool is_hidden = strcmp(cursor->after, object->key) == 0;
+        const bool is_hidden = string_equal(cursor->after, object->key);
         if (!is_hidden &&
             !list_present(merge->api, cursor, object, merge->kind, merge->add, merge->context))
             return false;

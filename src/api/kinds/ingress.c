@@ -47,9 +47,9 @@ bool ingress_is_auth_server(const struct core *core, const char *namespace_name,
 {
     const struct store_object *service =
         lookup_get(core, &model_kind_service, namespace_name, name);
-    return strcmp(
-               model_pairs_text(&KUBE_METADATA(service)->annotations, MODEL_ANNOTATION_AUTH_SERVER),
-               "true") == 0;
+    return string_equal(
+        model_pairs_text(&KUBE_METADATA(service)->annotations, MODEL_ANNOTATION_AUTH_SERVER),
+        "true");
 }
 
 /* Returns true if the addresses in the status are Shoal's to report. Shoal also serves classes that
@@ -59,7 +59,7 @@ static bool is_own_class(const struct core *core, const char *name)
     const struct store_object *class = lookup_get(core, &model_kind_ingressclass, "", name);
     if (class != NULL)
         return model_ingress_class_served(class->body);
-    return name[0] == '\0' || strcmp(name, "shoal") == 0 || strcmp(name, "nginx") == 0;
+    return name[0] == '\0' || string_equal(name, "shoal") || string_equal(name, "nginx");
 }
 
 size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],
@@ -93,7 +93,7 @@ __attribute__((format(printf, 4, 5))) static void add_fault(struct ingress_fault
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     for (size_t i = 0; i < faults->count; i++)
-        if (strcmp(faults->items[i].message, buf_text(&text)) == 0)
+        if (string_equal(faults->items[i].message, buf_text(&text)))
             text.size_bytes = 0;
     if (text.size_bytes > 0) {
         faults->items[faults->count].fault = fault;
@@ -105,10 +105,10 @@ __attribute__((format(printf, 4, 5))) static void add_fault(struct ingress_fault
 static void add_table_problem(void *faults, const char *reason, const char *message)
 {
     add_fault(faults,
-              strcmp(reason, "OverBudget") == 0    ? INGRESS_FAULT_OVER_BUDGET
-              : strcmp(reason, "HostTaken") == 0   ? INGRESS_FAULT_HOST_TAKEN
-              : strcmp(reason, "NotEnforced") == 0 ? INGRESS_FAULT_NOT_ENFORCED
-                                                   : INGRESS_FAULT_SETTING,
+              string_equal(reason, "OverBudget")    ? INGRESS_FAULT_OVER_BUDGET
+              : string_equal(reason, "HostTaken")   ? INGRESS_FAULT_HOST_TAKEN
+              : string_equal(reason, "NotEnforced") ? INGRESS_FAULT_NOT_ENFORCED
+                                                    : INGRESS_FAULT_SETTING,
               "", "%s", message);
 }
 
@@ -140,7 +140,7 @@ static bool is_port(const struct model_service_port *port, const char *text)
     char number[8];
     TEXT_FORMAT(number, "%u", port->port);
     return port->protocol == MODEL_PROTOCOL_TCP &&
-           (strcmp(port->name, text) == 0 || strcmp(number, text) == 0);
+           (string_equal(port->name, text) || string_equal(number, text));
 }
 
 static void check_backend(struct api *api, const struct services *services,
@@ -293,7 +293,7 @@ static void check_tls_hosts(const struct services *services, const struct model_
         for (size_t j = 0; j < ingress->certificates[i].hosts_count; j++) {
             const char *host = ingress->certificates[i].hosts[j];
             const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
-            if (owner != NULL && strcmp(owner, ingress->namespace_name) != 0)
+            if (owner != NULL && !string_equal(owner, ingress->namespace_name))
                 add_fault(faults, INGRESS_FAULT_HOST_TAKEN, "",
                           "the certificate is not served for %s, which belongs to namespace %s",
                           host, owner);
@@ -363,12 +363,12 @@ static void check_auth_server(struct api *api, const struct model_ingress *ingre
     if (auth->service[0] == '\0') {
         TEXT_FORMAT(host, "%.*s", (int)strcspn(auth->host, ":"), auth->host);
         const char *owner = services_host_owner(services, host);
-        if (host[0] != '\0' && (owner == NULL || strcmp(owner, ingress->namespace_name) != 0))
+        if (host[0] != '\0' && (owner == NULL || !string_equal(owner, ingress->namespace_name)))
             add_fault(faults, INGRESS_FAULT_SETTING, "",
                       "no Ingress of this namespace serves %s, the host of auth-url; name the "
                       "server as http://SERVICE.NAMESPACE.svc:PORT/PATH",
                       host);
-    } else if (strcmp(auth->namespace_name, ingress->namespace_name) == 0) {
+    } else if (string_equal(auth->namespace_name, ingress->namespace_name)) {
         check_backend(api, services, auth->namespace_name,
                       &(struct model_ingress_route){.service = auth->service, .port = auth->port},
                       &spent_bytes, faults);
@@ -402,7 +402,7 @@ struct count {
 static void add_requests(void *user, const struct api_requests *requests)
 {
     struct count *count = user;
-    if (strcmp(requests->ingress, count->ingress) != 0)
+    if (!string_equal(requests->ingress, count->ingress))
         return;
     for (size_t i = 0; i < ARRAY_LENGTH(count->by_code); i++)
         count->by_code[i] += requests->by_code[i];
@@ -537,7 +537,7 @@ void gateway_faults_find(struct api *api, const struct store_object *object,
     JSON_ARRAY_FOREACH (listener, json_object_get(status, "listeners"))
         check_conditions(listener, faults);
     JSON_ARRAY_FOREACH (parent, json_object_get(status, "parents"))
-        if (strcmp(field_text(parent, "controllerName"), MODEL_GATEWAY_CONTROLLER) == 0)
+        if (string_equal(field_text(parent, "controllerName"), MODEL_GATEWAY_CONTROLLER))
             check_conditions(parent, faults);
     arena_init(&arena, 0);
     if (services_ingress_routes(services, object->key, object->body, &arena, &ingress)) {
@@ -545,7 +545,7 @@ void gateway_faults_find(struct api *api, const struct store_object *object,
         for (size_t i = 0; i < ingress.routes_count; i++) {
             const struct model_route_options *options = ingress.routes[i].options;
             if (options->status == 0 &&
-                strcmp(options->service_namespace, ingress.namespace_name) == 0)
+                string_equal(options->service_namespace, ingress.namespace_name))
                 check_backend(api, services, ingress.namespace_name, &ingress.routes[i],
                               &spent_bytes, faults);
         }

@@ -259,7 +259,7 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
 bool nodes_lease_serve(struct api_request *request, const struct resource_path *path)
 {
     const char *name = path->name;
-    json_auto_t *node = strcmp(path->namespace_name, "kube-node-lease") == 0
+    json_auto_t *node = string_equal(path->namespace_name, "kube-node-lease")
                             ? nodes_find(request->api, "", name)
                             : NULL;
     if (node == NULL)

@@ -9,6 +9,7 @@
 #include "api/token.h"
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "implicit.h"
 #include "lookup/lookup.h"
@@ -80,7 +81,7 @@ void api_authority_changed(struct api *api)
 
 static bool is_root_ca(const json_t *object)
 {
-    return strcmp(field_text(object, "metadata.name"), ROOT_CA) == 0;
+    return string_equal(field_text(object, "metadata.name"), ROOT_CA);
 }
 
 void root_ca_enrich(struct api *api, const struct store_object *object, json_t *json)

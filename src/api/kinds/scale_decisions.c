@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "autoscalers.h"
+#include "base/text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -50,7 +51,7 @@ static bool selects_template(const struct model_pairs *selector, struct bytes wo
     bool matches = selector->count > 0;
     for (size_t i = 0; i < selector->count && matches; i++) {
         const char *value = json_string_value(json_object_get(labels, selector->items[i].key));
-        matches = value != NULL && strcmp(value, selector->items[i].value) == 0;
+        matches = value != NULL && string_equal(value, selector->items[i].value);
     }
     return matches;
 }

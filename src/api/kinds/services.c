@@ -43,7 +43,7 @@ void service_enrich(struct api *api, const struct store_object *object, json_t *
         json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
     if (json_object_get(spec, "clusterIP") != NULL) {
         bool has_both = model_service_is_name_only(spec) &&
-                        strcmp(field_text(spec, "ipFamilyPolicy"), "SingleStack") != 0;
+                        !string_equal(field_text(spec, "ipFamilyPolicy"), "SingleStack");
         json_object_set_new(spec, "clusterIPs",
                             json_pack("[O]", json_object_get(spec, "clusterIP")));
         json_object_set_new(spec, "ipFamilies",
@@ -222,7 +222,7 @@ static enum model_protocol protocol_of(const json_t *port)
 {
     const char *text = field_text(port, "protocol");
     for (int i = 0; model_protocol_names[i] != NULL; i++)
-        if (strcmp(text, model_protocol_names[i]) == 0)
+        if (string_equal(text, model_protocol_names[i]))
             return (enum model_protocol)i;
     return MODEL_PROTOCOL_TCP;
 }
@@ -350,11 +350,11 @@ static void complete_address(const struct writing *writing, bool external, bool 
     const char *given = wanted_address(writing->spec);
     json_t *stored = field_at(writing->stored, "clusterIP");
     json_auto_t *shown = NULL;
-    if (all_ports && strcmp(json_text(stored), "None") == 0)
+    if (all_ports && string_equal(json_text(stored), "None"))
         stored = NULL;
     if (writing->current != NULL && writing->current->cluster_ip != 0)
         shown = present_ipv4(writing->current->cluster_ip);
-    bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
+    bool same = given[0] == '\0' || (shown != NULL && string_equal(given, json_text(shown)));
     if (!same)
         return;
     json_object_del(writing->spec, "clusterIP");
@@ -418,7 +418,7 @@ static bool check_address(struct api_request *request, const struct writing *wri
     char range_text[MODEL_SERVICE_RANGE_TEXT_BYTES + 1] = " ";
     const struct number_range range = services_range(writing->services);
     (void)model_service_range_format(range, range_text + 1);
-    if (text[0] == '\0' && strcmp(field_text(writing->spec, "type"), "ExternalName") != 0) {
+    if (text[0] == '\0' && !string_equal(field_text(writing->spec, "type"), "ExternalName")) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "the Service range%s has no free address; delete a Service", range_text);
         return false;
@@ -426,7 +426,7 @@ static bool check_address(struct api_request *request, const struct writing *wri
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
         return true; /* Leave a missing or invalid address to validation. */
     /* The Service may keep its stored address, even if another Service now uses it. */
-    if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
+    if (string_equal(text, field_text(writing->stored, "clusterIP")))
         return true;
     const uint8_t *bytes = address.ip + 12;
     uint32_t ip = load_be32(bytes);
@@ -449,8 +449,8 @@ static bool check_address(struct api_request *request, const struct writing *wri
 static bool check_name(struct api_request *request, const struct writing *writing)
 {
     bool creates = request->method == HTTP1_POST;
-    bool is_dns = strcmp(writing->namespace_name, MODEL_DNS_SERVICE_NAMESPACE) == 0 &&
-                  strcmp(writing->name, MODEL_DNS_SERVICE_NAME) == 0 && writing->stored == NULL;
+    bool is_dns = string_equal(writing->namespace_name, MODEL_DNS_SERVICE_NAMESPACE) &&
+                  string_equal(writing->name, MODEL_DNS_SERVICE_NAME) && writing->stored == NULL;
     if (!is_dns && !model_service_is_api(writing->namespace_name, writing->name))
         return true;
     respond_failure(request, creates ? 409 : 403, creates ? "AlreadyExists" : "Forbidden", NULL,
@@ -474,7 +474,7 @@ static bool check_ports(struct api_request *request, const struct writing *writi
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
     bool balancer =
-        strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0 && !writing->floats;
+        string_equal(field_text(writing->spec, "type"), "LoadBalancer") && !writing->floats;
     for (size_t i = 0; i < json_array_size(ports); i++) {
         const json_t *port = json_array_get(ports, i);
         int64_t numbers[] = {keeps_node_port(writing, port) ? 0 : field_number(port, "nodePort", 0),
@@ -520,7 +520,7 @@ static bool tally_service(void *context, const struct service *service)
         return true;
     }
     tally->all_count += count;
-    if (count > 0 && strcmp(service->namespace_name, tally->writing->namespace_name) == 0)
+    if (count > 0 && string_equal(service->namespace_name, tally->writing->namespace_name))
         tally->own_count += count;
     return true;
 }
@@ -528,7 +528,7 @@ static bool tally_service(void *context, const struct service *service)
 static bool check_budget(struct api_request *request, const struct writing *writing)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
-    bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
+    bool balancer = string_equal(field_text(writing->spec, "type"), "LoadBalancer");
     struct tally tally = {.writing = writing};
     int64_t count = 0;
     JSON_ARRAY_FOREACH (port, ports)
@@ -574,8 +574,8 @@ bool service_choose(struct api_request *request, const struct resource_path *pat
     writing.current =
         stored != NULL ? services_find(writing.services, path->namespace_name, name) : NULL;
     const char *type = field_text(writing.spec, "type");
-    bool external = strcmp(type, "ExternalName") == 0;
-    bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
+    bool external = string_equal(type, "ExternalName");
+    bool on_nodes = string_equal(type, "NodePort") || string_equal(type, "LoadBalancer");
     json_t *ports = json_object_get(writing.spec, "ports");
     /* Validation rejects the document later. */
     if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "lookup.h"
 #include "model/object/owner.h"
@@ -46,7 +47,7 @@ static bool match_assignment(void *context, const struct wire_assignment *assign
     struct assignment_search *search = context;
     if (!bytes_equal_string(assignment->pod_name, search->name) ||
         (search->uid[0] != '\0' &&
-         strcmp(model_uid_format(assignment->pod_uid, uid), search->uid) != 0))
+         !string_equal(model_uid_format(assignment->pod_uid, uid), search->uid)))
         return true;
     if (!search->found || assignment->ready)
         *search->assignment = *assignment;
@@ -101,5 +102,5 @@ bool pods_exists(struct api *api, const char *namespace_name, const char *name, 
                (struct assignment_search){.name = name, .uid = uid, .assignment = &assignment}) ||
            ((object = lookup_get(api->host.core, &model_kind_pod, namespace_name, name)) != NULL &&
             !model_pod_is_mirror(object->body) &&
-            (uid[0] == '\0' || strcmp(model_uid_format(object->uid, text), uid) == 0));
+            (uid[0] == '\0' || string_equal(model_uid_format(object->uid, text), uid)));
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "backends/cache.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"

@@ -1,7 +1,7 @@
 /* /shoal/v1/requests[?namespace=NAME]: the request statistics of each node's ingress proxy.
  * /shoal/v1/requests/here returns those of one node. */
 #include "api/host/ingress.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "peers/gather.h"

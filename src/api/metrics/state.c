@@ -99,7 +99,7 @@ static void add_nodes(struct scrape *scrape)
         /* After a reinstallation, the name belongs to the new node. */
         json_auto_t *node = nodes_find(scrape->api, "", name);
         TEXT_FORMAT(id, "%016" PRIx64, member->node);
-        if (strcmp(field_text(node, "metadata.uid"), id) == 0)
+        if (string_equal(field_text(node, "metadata.uid"), id))
             state_samples_add(scrape->samples, scrape->kind, json_incref(node));
     }
 }

@@ -7,11 +7,11 @@
 #include <strings.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
@@ -200,7 +200,7 @@ static void put_node_info(const struct sample *sample)
 
 static void put_resource(const struct sample *sample, const char *name, const char *quantity)
 {
-    const bool is_cpu = strcmp(name, "cpu") == 0;
+    const bool is_cpu = string_equal(name, "cpu");
     const bool is_size = string_in_list(name, LABELS("memory", "ephemeral-storage")) ||
                          model_huge_page_bytes(name) != 0;
     MEM_AUTO char *label = mem_strdup(name);

@@ -101,8 +101,8 @@ static void add_pod(void *user, const struct pod_usage *usage)
     }
     add_window(item, &usage->containers[0]);
     json_object_set_new(item, "containers", containers);
-    if (history->seconds > 0 && history->pod != NULL && strcmp(history->pod, usage->name) == 0 &&
-        strcmp(history->namespace_name, usage->namespace_name) == 0)
+    if (history->seconds > 0 && history->pod != NULL && string_equal(history->pod, usage->name) &&
+        string_equal(history->namespace_name, usage->namespace_name))
         add_hour(own, history->pod, item);
     json_array_append_new(own->pods, item);
 }
@@ -121,7 +121,7 @@ static json_t *usage_local(const struct api *api, const struct history *history)
                                  gpus_of(host, NULL, NULL));
         add_window(node, &node_usage);
         if (history->seconds > 0 && history->node != NULL &&
-            strcmp(history->node, host->node_name) == 0)
+            string_equal(history->node, host->node_name))
             add_hour(&own, NULL, node);
         json_object_set_new(json, "node", node);
     }
@@ -167,8 +167,8 @@ static void take_item(struct wanted *wanted, json_t *item)
 {
     const char *name = field_text(item, "metadata.name");
     const char *namespace_name = field_text(item, "metadata.namespace");
-    if (json_is_object(item) && (wanted->name[0] == '\0' || strcmp(wanted->name, name) == 0) &&
-        (wanted->namespace_name[0] == '\0' || strcmp(wanted->namespace_name, namespace_name) == 0))
+    if (json_is_object(item) && (wanted->name[0] == '\0' || string_equal(wanted->name, name)) &&
+        (wanted->namespace_name[0] == '\0' || string_equal(wanted->namespace_name, namespace_name)))
         json_array_append(wanted->items, item);
 }
 
@@ -259,8 +259,8 @@ void usage_all_handle(struct api_request *request)
 {
     const struct resource_url *url = &request->url;
     struct error error = ERROR_INIT;
-    bool is_nodes = strcmp(url->resource, "nodes") == 0;
-    if (url->subresource[0] != '\0' || (!is_nodes && strcmp(url->resource, "pods") != 0) ||
+    bool is_nodes = string_equal(url->resource, "nodes");
+    if (url->subresource[0] != '\0' || (!is_nodes && !string_equal(url->resource, "pods")) ||
         (is_nodes && url->namespace_name[0] != '\0')) {
         respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
         return;

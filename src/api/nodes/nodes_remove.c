@@ -41,7 +41,8 @@ static void consider_target(struct removal_target *target, const struct core_mem
     char id[17];
     TEXT_FORMAT(id, "%016" PRIx64, member->node);
     if (member->banned || (member->status == CORE_MEMBER_LEFT && !member->listed) ||
-        (!bytes_equal_string(member->record->name, target->text) && strcmp(id, target->text) != 0))
+        (!bytes_equal_string(member->record->name, target->text) &&
+         !string_equal(id, target->text)))
         return;
     const int rank = is_running(member) ? 1 : member->listed ? 3 : 2;
     if (rank > target->rank) {
@@ -66,7 +67,7 @@ static json_t *find_removal_target(struct api *api, struct removal_target *targe
         const uint64_t node =
             model_volume_pinned_node(KUBE_OF(persistent_volume, pv), target->former_name);
         TEXT_FORMAT(id, "%016" PRIx64, node);
-        if (node == 0 || strcmp(id, target->text) != 0)
+        if (node == 0 || !string_equal(id, target->text))
             continue;
         target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
         break;
@@ -89,7 +90,7 @@ static bool read_removal_options(struct api_request *request, const json_t *node
     for (size_t i = 0; is_valid && i < ARRAY_LENGTH(fields); i++) {
         const char *wanted = field_text(field_at(json, "preconditions"), fields[i]);
         is_valid = wanted[0] == '\0' ||
-                   strcmp(wanted, field_text(field_at(node, "metadata"), fields[i])) == 0;
+                   string_equal(wanted, field_text(field_at(node, "metadata"), fields[i]));
         if (!is_valid)
             respond_failure(request, 409, "Conflict", NULL,
                             "precondition failed: the node's %s is not \"%.40s\"", fields[i],

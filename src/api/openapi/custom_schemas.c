@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -37,8 +38,8 @@ static void reduce_to_v2(json_t *schema)
         json_object_del(schema, "items");
         json_object_del(schema, "properties");
     }
-    if (is_nullable || (is_open && (strcmp(field_text(schema, "type"), "array") == 0 ||
-                                    strcmp(field_text(schema, "type"), "object") == 0)))
+    if (is_nullable || (is_open && (string_equal(field_text(schema, "type"), "array") ||
+                                    string_equal(field_text(schema, "type"), "object"))))
         json_object_del(schema, "type");
     json_auto_t *kept = json_array();
     JSON_ARRAY_FOREACH (name, required) {

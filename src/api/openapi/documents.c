@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -259,7 +260,7 @@ static json_t *kinds_of(struct api *api, const char *group, const char *version)
     const struct model_kind_info *kind = NULL;
     for (size_t i = 0; (kind = kind_version(api, i, &storage)) != NULL; i++)
         if (group == NULL ||
-            (strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0))
+            (string_equal(kind->group, group) && string_equal(kind->version, version)))
             json_array_append_new(kinds, kind->is_custom ? json_pack("{s:s, s:s}", "name",
                                                                      definition_of(kind)->name,
                                                                      "version", kind->version)

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
@@ -150,7 +150,7 @@ static void put_schema(json_t *schema, struct buf *output)
 {
     JSON_OBJECT_FOREACH (name, value, schema) {
         size_t i = 0;
-        while (i < ARRAY_LENGTH(keywords) && strcmp(keywords[i].name, name) != 0)
+        while (i < ARRAY_LENGTH(keywords) && !string_equal(keywords[i].name, name))
             i++;
         if (i < ARRAY_LENGTH(keywords))
             put_keyword(output, keywords[i].field, keywords[i].form, value);

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/explain.h"
@@ -92,9 +93,9 @@ static json_t *scalar_value(const struct openapi_types *types, enum protobuf_typ
     if (forms[type].type != NULL)
         return json_pack("{s:s, s:s*}", "type", forms[type].type, "format", forms[type].format);
     enum scalar scalar = forms[type].scalar;
-    if (scalar == ANY_JSON && strcmp(field_name, "fieldsV1") == 0)
+    if (scalar == ANY_JSON && string_equal(field_name, "fieldsV1"))
         scalar = FIELDS_V1;
-    else if (scalar == ANY_JSON && strcmp(field_name, "data") == 0)
+    else if (scalar == ANY_JSON && string_equal(field_name, "data"))
         scalar = RAW_EXTENSION;
     return reference_to(types, scalars[scalar].name);
 }
@@ -258,7 +259,7 @@ static void add_message_fields(struct openapi_types *types, const struct protobu
             json_object_set_new(properties, wire->name, field_schema(types, wire, NULL));
     }
     for (size_t i = 0; i < ARRAY_LENGTH(own_fields); i++)
-        if (strcmp(own_fields[i].type, message->name) == 0)
+        if (string_equal(own_fields[i].type, message->name))
             add_own_field(properties, own_fields[i].name);
 }
 
@@ -287,7 +288,7 @@ json_t *openapi_type_schema(struct openapi_types *types, const struct openapi_ty
     }
     if (message != NULL)
         add_message_fields(types, message, properties);
-    if (is_kind || (message != NULL && strcmp(message->name, "ObjectMeta") == 0))
+    if (is_kind || (message != NULL && string_equal(message->name, "ObjectMeta")))
         for (size_t i = 0; i < ARRAY_LENGTH(common_fields); i++)
             json_object_set_new(json_object_get(properties, common_fields[i].name), "description",
                                 json_string(common_fields[i].description));

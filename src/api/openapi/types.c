@@ -2,12 +2,13 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "openapi.h"
 
 const struct protobuf_message *openapi_find_message(const char *name)
 {
     for (size_t i = 0; name != NULL && i < model_protobuf_messages_count; i++)
-        if (strcmp(model_protobuf_messages[i].name, name) == 0)
+        if (string_equal(model_protobuf_messages[i].name, name))
             return &model_protobuf_messages[i];
     return NULL;
 }
@@ -27,7 +28,7 @@ const struct protobuf_field *openapi_find_field(const struct protobuf_message *m
         const struct protobuf_field *field = &model_protobuf_fields[message->first_field_index + i];
         if (field->form == PROTOBUF_INLINE)
             found = openapi_find_field(openapi_message_of(field), name);
-        else if (strcmp(field->name, name) == 0)
+        else if (string_equal(field->name, name))
             found = field;
     }
     return found;
@@ -90,7 +91,7 @@ const struct openapi_type *openapi_main_variant(const struct openapi_types *type
 {
     const struct openapi_type *main = NULL;
     for (const struct openapi_type *at = types->items; at < types->items + types->count; at++)
-        if (at->message == type->message && strcmp(short_name(at), short_name(type)) == 0 &&
+        if (at->message == type->message && string_equal(short_name(at), short_name(type)) &&
             (main == NULL || at->identity != NULL))
             main = at;
     return main;

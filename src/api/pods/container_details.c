@@ -2,9 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_text.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
 #include "pod_status.h"
@@ -37,7 +38,7 @@ static void add_mounts(const json_t *container, bool has_recursion, json_t *json
     JSON_ARRAY_FOREACH (mount, json_object_get(container, "volumeMounts")) {
         const char *mode = field_text(mount, "recursiveReadOnly");
         const bool is_recursive =
-            strcmp(mode, "Enabled") == 0 || (has_recursion && strcmp(mode, "IfPossible") == 0);
+            string_equal(mode, "Enabled") || (has_recursion && string_equal(mode, "IfPossible"));
         json_t *shown = json_pack("{s:O*, s:O*}", "name", json_object_get(mount, "name"),
                                   "mountPath", json_object_get(mount, "mountPath"));
         if (field_true(mount, "readOnly"))

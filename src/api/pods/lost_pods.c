@@ -38,7 +38,7 @@ const struct lost_pod *lost_pods_find_key(const struct api *api, const char *key
 {
     const struct lost_pods *lost = api->lost_pods;
     const size_t at = lost_position_after(lost, key);
-    return at > 0 && strcmp(lost->items[at - 1].key, key) == 0 ? &lost->items[at - 1] : NULL;
+    return at > 0 && string_equal(lost->items[at - 1].key, key) ? &lost->items[at - 1] : NULL;
 }
 
 const struct lost_pod *lost_pods_find(const struct api *api, const char *namespace_name,

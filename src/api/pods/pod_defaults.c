@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
@@ -55,7 +55,7 @@ static bool has_credentials(const json_t *container)
 {
     JSON_ARRAY_FOREACH (mount, json_object_get(container, "volumeMounts")) {
         const char *path = field_text(mount, "mountPath");
-        if (strcmp(path, TOKEN_PATH) == 0 || string_has_prefix(path, TOKEN_PATH "/"))
+        if (string_equal(path, TOKEN_PATH) || string_has_prefix(path, TOKEN_PATH "/"))
             return true;
     }
     return false;

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
@@ -108,7 +107,7 @@ static bool add_pod(struct pod_listing *listing, const struct wire_assignment *a
         !early_pods_contain(listing->api, assignment) &&
         lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
         (listing->namespace_name[0] == '\0' ||
-         strcmp(key.namespace_name, listing->namespace_name) == 0);
+         string_equal(key.namespace_name, listing->namespace_name));
     if (!pass_pod(listing, is_listed ? pod_build_assigned(listing, assignment, &key) : no_pod))
         return false;
     listing->at = pods_cursor_at(assignment);

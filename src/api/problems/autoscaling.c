@@ -32,9 +32,9 @@ static enum hint hint_of_metric(struct problem_scan *scan, const struct store_ob
     const char *cause = failure->cause;
     const wall_ms_t since_wall_ms =
         failure->since_wall_ms != 0 ? failure->since_wall_ms : object->created_wall_ms;
-    if (strcmp(cause, MODEL_CAUSE_NO_REQUEST) == 0)
+    if (string_equal(cause, MODEL_CAUSE_NO_REQUEST))
         return HINT_AUTOSCALER_REQUEST;
-    return strcmp(cause, MODEL_CAUSE_NO_READY_POD) != 0 &&
+    return !string_equal(cause, MODEL_CAUSE_NO_READY_POD) &&
                    since_wall_ms + METRIC_PATIENCE_MS <= scan_now_wall_ms(scan)
                ? HINT_AUTOSCALER_METRIC
                : HINT_NONE;
@@ -48,10 +48,10 @@ void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *o
     json_auto_t *status = autoscaler_status(scan->api, object);
     const json_t *condition = field_find(field_at(status, "conditions"), "status", "False");
     const char *reason = field_text(condition, "reason");
-    if (condition == NULL || strcmp(reason, "ScalingDisabled") == 0 ||
-        strcmp(field_text(condition, "type"), "ScalingLimited") == 0)
+    if (condition == NULL || string_equal(reason, "ScalingDisabled") ||
+        string_equal(field_text(condition, "type"), "ScalingLimited"))
         return;
-    base.hint = strcmp(reason, "FailedGetScale") == 0 || strcmp(reason, "AmbiguousSelector") == 0
+    base.hint = string_equal(reason, "FailedGetScale") || string_equal(reason, "AmbiguousSelector")
                     ? HINT_AUTOSCALER_TARGET
                     : hint_of_metric(scan, object, base.namespace_name);
     TEXT_FORMAT(title, "%s/%s", base.kind->singular, base.name);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -100,7 +99,7 @@ static const struct cause_rule vacancy_rules[] = {
 
 static enum hint first_match(const struct cause_rule *rule, const char *reason, const char *message)
 {
-    while ((rule->reason != NULL && strcmp(reason, rule->reason) != 0) ||
+    while ((rule->reason != NULL && !string_equal(reason, rule->reason)) ||
            (rule->start != NULL && !string_has_prefix(message, rule->start)) ||
            (rule->part != NULL && strstr(message, rule->part) == NULL))
         rule++;
@@ -153,9 +152,9 @@ static const char *reason_of_container(const json_t *status, wall_ms_t now_wall_
     wall_ms_t ended_wall_ms = 0;
     if (field_at(status, "state.terminated") != NULL)
         return field_text(status, "state.terminated.reason");
-    if (strcmp(waiting, "ImagePullBackOff") == 0)
+    if (string_equal(waiting, "ImagePullBackOff"))
         return "ErrImagePull";
-    if (strcmp(waiting, "CrashLoopBackOff") == 0 && last != NULL)
+    if (string_equal(waiting, "CrashLoopBackOff") && last != NULL)
         return field_text(last, "reason");
     if (waiting[0] != '\0')
         return waiting;
@@ -177,7 +176,7 @@ void pod_cause_find(const json_t *pod, wall_ms_t now_wall_ms, struct pod_cause *
     const json_t *culprit = find_culprit(pod);
     const char *message = pod_state_message(pod), *container = field_text(culprit, "name");
     const char *reason = field_text(pod, "status.reason");
-    const bool has_failed = strcmp(field_text(pod, "status.phase"), "Failed") == 0;
+    const bool has_failed = string_equal(field_text(pod, "status.phase"), "Failed");
     enum hint hint = first_match(status_rules, reason, message);
     /* The pod's reason is that of a container, unless the pod as a whole has failed or waits. */
     if (culprit != NULL && (hint == HINT_POD_UNKNOWN || hint == HINT_POD_STARTING ||

@@ -54,7 +54,7 @@ static void add_expiry(struct problem_scan *scan, struct finding finding, const 
 static bool is_own(const struct problem_scan *scan, const char *name, const json_t *credential)
 {
     const json_t *tokens = json_object_get(credential, "tokens");
-    for (size_t i = 0; i < json_array_size(tokens) && strcmp(name, scan->user.name) == 0; i++)
+    for (size_t i = 0; i < json_array_size(tokens) && string_equal(name, scan->user.name); i++)
         if ((wall_ms_t)field_number(json_array_get(tokens, i), "ends", 0) ==
             scan->user.ends_wall_ms)
             return true;

@@ -70,7 +70,7 @@ static void add_crashes(struct problem_scan *scan, const struct kube_failure_rec
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     const char *reason = record->reason;
-    const bool is_oom = strcmp(reason, "OOMKilled") == 0;
+    const bool is_oom = string_equal(reason, "OOMKilled");
     finding.container = record->container;
     finding.other = record->pod;
     buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
@@ -78,7 +78,7 @@ static void add_crashes(struct problem_scan *scan, const struct kube_failure_rec
                record->count, finding.container, finding.other);
     if (is_oom)
         buf_append_text(&message, "ran out of memory (OOMKilled)");
-    else if (strcmp(reason, "Unhealthy") == 0)
+    else if (string_equal(reason, "Unhealthy"))
         buf_append_text(&message, "failed its liveness probe");
     else
         buf_printf(&message, "exited with code %" PRId64, record->exit_code);
@@ -108,7 +108,7 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
         return NULL;
     TEXT_FORMAT(template, "%016" PRIx64, assignment->template_hash);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
-        assignment->phase > WIRE_POD_PHASE_RUNNING || strcmp(record->template, template) != 0)
+        assignment->phase > WIRE_POD_PHASE_RUNNING || !string_equal(record->template, template))
         return NULL;
     const bool is_rapid =
         !record->loops && record->until_wall_ms <= record->last_wall_ms + RAPID_CRASHES_MS;

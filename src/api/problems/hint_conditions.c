@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "hints.h"
 
 static const char fix_floating[] = "Fix the error in the message. The agent on {name} needs packet "
@@ -190,7 +191,7 @@ static const struct {
 enum hint hint_of_condition(const char *reason)
 {
     for (size_t i = 0; i < CONDITIONS_COUNT; i++)
-        if (strcmp(conditions[i].reason, reason) == 0)
+        if (string_equal(conditions[i].reason, reason))
             return (enum hint)(HINT_FIRST_CONDITION + i);
     return HINT_NONE;
 }

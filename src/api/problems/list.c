@@ -1,9 +1,9 @@
 /* Combines findings into problems, within limits. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -324,7 +324,7 @@ bool scan_is_truncated(const struct problem_scan *scan, const char *namespace_na
 void scan_add(struct problem_scan *scan, const struct finding *finding)
 {
     const char *namespace_name = is_namespaced(finding) ? finding->namespace_name : "";
-    if (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, namespace_name) != 0 &&
+    if (scan->namespace_name[0] != '\0' && !string_equal(scan->namespace_name, namespace_name) &&
         !finding->is_public)
         return;
     struct finding subject = *finding;

@@ -72,7 +72,7 @@ static enum presence look_up(const struct core *core, const struct model_kind_in
     struct model_key key;
     /* An implicit object, such as kube-root-ca.crt, exists without being stored. */
     if (!model_key_set(&key, kind->kind, namespace_name, name) ||
-        (implicit != NULL && strcmp(implicit->name, name) == 0))
+        (implicit != NULL && string_equal(implicit->name, name)))
         return PRESENCE_UNKNOWN;
     *ret_object = core_get(core, model_key_format(&key, text));
     if (*ret_object != NULL)
@@ -192,7 +192,7 @@ static json_t *find_needs(const struct core *core, const char *namespace_name, s
         collect_names(field_at(version, "spec.volumeClaimTemplates"), "metadata.name", NULL);
     const char *per_index = json_string_value(json_object_get(
         field_at(version, "spec.template.metadata.annotations"), "shoal.dev/volume-per-index"));
-    if (per_index != NULL && strcmp(field_text(version, "spec.completionMode"), "Indexed") == 0 &&
+    if (per_index != NULL && string_equal(field_text(version, "spec.completionMode"), "Indexed") &&
         field_at(field_find(field_at(spec, "volumes"), "name", per_index),
                  "persistentVolumeClaim") != NULL)
         json_object_set_new(templates, per_index, json_null());

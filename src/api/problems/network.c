@@ -111,14 +111,14 @@ void diagnose_service(struct problem_scan *scan, const struct store_object *obje
     base.label = label;
     JSON_ARRAY_FOREACH (condition, conditions) {
         const char *reason = field_text(condition, "reason");
-        bool is_idle = strcmp(reason, no_endpoints.reason) == 0;
-        base.hint = strcmp(reason, "PortTaken") == 0    ? HINT_PORT_TAKEN
-                    : strcmp(reason, "OverBudget") == 0 ? HINT_OVER_BUDGET
-                                                        : HINT_NONE;
-        base.type = is_idle                                          ? &no_endpoints
-                    : strcmp(reason, target_port_closed.reason) == 0 ? &target_port_closed
-                    : strcmp(reason, some_ports_closed.reason) == 0  ? &some_ports_closed
-                                                                     : &service_degraded;
+        bool is_idle = string_equal(reason, no_endpoints.reason);
+        base.hint = string_equal(reason, "PortTaken")    ? HINT_PORT_TAKEN
+                    : string_equal(reason, "OverBudget") ? HINT_OVER_BUDGET
+                                                         : HINT_NONE;
+        base.type = is_idle                                           ? &no_endpoints
+                    : string_equal(reason, target_port_closed.reason) ? &target_port_closed
+                    : string_equal(reason, some_ports_closed.reason)  ? &some_ports_closed
+                                                                      : &service_degraded;
         base.message = field_text(condition, "message");
         /* Missing endpoints may be intentional, or another problem may explain them. */
         if (!is_idle ||

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -168,7 +167,7 @@ static bool find_restored(const struct core *core, const char *prefix, const cha
 {
     char text[MODEL_UID_TEXT_BYTES];
     CORE_OBJECTS_FOREACH (pvc, core, prefix)
-        if (strcmp(model_uid_format(pvc->uid, text), uid) == 0)
+        if (string_equal(model_uid_format(pvc->uid, text), uid))
             return model_key_parse(pvc->key, ret_key);
     return false;
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -68,7 +67,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     finding.pod = field_text(pod, "metadata.name");
     buf_printf(&label, "pod/%s%s%s", finding.pod, node[0] != '\0' ? " on " : "", node);
     buf_printf(&message, "%s%s%s",
-               strcmp(state.status, "Running") == 0 ? "not ready" : state.status,
+               string_equal(state.status, "Running") ? "not ready" : state.status,
                detail[0] != '\0' ? ": " : "", detail);
     if (node[0] == '\0' && !state.done)
         pod_cause_of_vacancy(detail, &cause);
@@ -129,7 +128,7 @@ void diagnose_assignments(struct problem_scan *scan)
         if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
             !model_workload_key(assignment.workload_key, &key) ||
             (scan->namespace_name[0] != '\0' &&
-             strcmp(scan->namespace_name, key.namespace_name) != 0))
+             !string_equal(scan->namespace_name, key.namespace_name)))
             continue;
         struct finding base = {.kind = model_kind_info(key.kind),
                                .namespace_name = key.namespace_name,
@@ -188,7 +187,7 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
         for (size_t j = 0; j < json_array_size(slots); j++) {
             const json_t *slot = json_array_get(slots, j);
             if (field_true(slot, "placed") ||
-                strcmp(field_text(slot, "reason"), finding.message) != 0)
+                !string_equal(field_text(slot, "reason"), finding.message))
                 continue;
             first = count++ == 0 ? j : first;
             if (!finding.kind->runs_per_node)
@@ -230,16 +229,16 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
 {
     const json_t *failure = field_find(field_at(job, "status.conditions"), "type", "Failed");
     wall_ms_t failed_wall_ms = 0;
-    if (strcmp(field_text(failure, "status"), "True") == 0) {
+    if (string_equal(field_text(failure, "status"), "True")) {
         (void)timestamp_parse(field_text(failure, "lastTransitionTime"), &failed_wall_ms);
         if (!scan_is_near_outage(scan, failed_wall_ms))
             finding.down_node = 0;
         finding.type = &job_failed;
-        if (strcmp(field_text(failure, "reason"), "DeadlineExceeded") == 0)
+        if (string_equal(field_text(failure, "reason"), "DeadlineExceeded"))
             finding.hint = HINT_JOB_DEADLINE;
         if (finding.schedule.kind == NULL) /* The schedule knows whether a later run succeeded. */
             add_failure(scan, finding, "the Job", failure);
-    } else if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
+    } else if (!string_equal(field_condition(job, "Complete"), "True") &&
                !field_true(job, "spec.suspend")) {
         finding.progress = (uint64_t)field_number(job, "status.succeeded", 0);
         add_vacancies(scan, field_at(job, "status.pendingSlots"), finding);
@@ -282,7 +281,7 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
         (uint64_t)field_number(status, per_node ? "updatedNumberScheduled" : "updatedReplicas", 0);
     add_vacancies(scan, field_at(status, "pendingSlots"), finding);
     const struct problem *explanation = find_explanation(scan, finding);
-    if (strcmp(field_text(rollout, "reason"), "ProgressDeadlineExceeded") == 0) {
+    if (string_equal(field_text(rollout, "reason"), "ProgressDeadlineExceeded")) {
         finding.type = &rollout_failed;
         finding.cause = explanation != NULL ? explanation->key : NULL;
         add_failure(scan, finding, "the rollout", rollout);

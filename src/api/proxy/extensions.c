@@ -6,10 +6,10 @@
 #include "aggregation/aggregation.h"
 #include "api/peer_target.h"
 #include "auth/authorize.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "calls/destination.h"
 #include "http1/request.h"
 #include "model/encoding/json_field.h"
@@ -20,7 +20,7 @@
 const struct extension *extension_of_request(struct api_request *request)
 {
     const size_t at = string_has_prefix(request->path, "/openapi/v3/") ? 2 : 0;
-    if (request->parts_count < at + 3 || strcmp(request->parts[at], "apis") != 0 ||
+    if (request->parts_count < at + 3 || !string_equal(request->parts[at], "apis") ||
         (at > 0 && request->route == NULL))
         return NULL;
     return extensions_find(request->api, request->parts[at + 1], request->parts[at + 2]);

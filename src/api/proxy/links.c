@@ -94,7 +94,7 @@ static bool is_among(const char *tag, const char *tags)
 static bool holds_url(const struct links *links)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(url_attributes); i++)
-        if (strcmp(url_attributes[i].attribute, links->attribute) == 0)
+        if (string_equal(url_attributes[i].attribute, links->attribute))
             return is_among(links->tag, url_attributes[i].tags);
     return false;
 }
@@ -143,7 +143,7 @@ static enum state in_tag_name(struct links *links, uint8_t c)
         return STATE_BEFORE_ATTRIBUTE;
     add_to_name(links->tag, c);
     links->matched = 0;
-    return strcmp(links->tag, "!--") == 0 ? STATE_COMMENT : STATE_TAG_NAME;
+    return string_equal(links->tag, "!--") ? STATE_COMMENT : STATE_TAG_NAME;
 }
 
 static enum state in_attributes(struct links *links, uint8_t c)

@@ -45,8 +45,8 @@ static bool split(const char *id, struct destination *ret_destination)
     const char *scheme = count == 3 ? parts[0] : "";
     ret_destination->name = parts[count == 3];
     ret_destination->port = count > 1 ? parts[count - 1] : "";
-    ret_destination->tls = strcmp(scheme, "https") == 0;
-    return ret_destination->tls || scheme[0] == '\0' || strcmp(scheme, "http") == 0;
+    ret_destination->tls = string_equal(scheme, "https");
+    return ret_destination->tls || scheme[0] == '\0' || string_equal(scheme, "http");
 }
 
 /* Returns 0 unless `text` is a port number. */
@@ -93,7 +93,7 @@ static uint16_t declared_port(const json_t *spec, uint16_t wanted)
         JSON_ARRAY_FOREACH (port, json_object_get(container, "ports")) {
             const char *protocol = field_text(port, "protocol");
             uint16_t number = (uint16_t)field_number(port, "containerPort", 0);
-            if ((protocol[0] == '\0' || strcmp(protocol, "TCP") == 0) &&
+            if ((protocol[0] == '\0' || string_equal(protocol, "TCP")) &&
                 (wanted == 0 || number == wanted))
                 return number;
         }
@@ -178,7 +178,7 @@ static size_t find_port(const struct model_service *spec, const char *text)
     for (; index < spec->ports_count; index++) {
         const struct model_service_port *port = &spec->ports[index];
         if (port->protocol == MODEL_PROTOCOL_TCP &&
-            (strcmp(port->name, text) == 0 || port->port == port_number(text)))
+            (string_equal(port->name, text) || port->port == port_number(text)))
             break;
     }
     return index;

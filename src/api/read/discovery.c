@@ -6,6 +6,7 @@
 #include "base/architecture.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "custom/definitions.h"
 #include "custom/local_groups.h"
 #include "kinds/kinds.h"
@@ -104,7 +105,7 @@ static void add_metered(json_t *list, const char *plural, const char *kind, bool
 static void add_reviews(json_t *list, const char *group, const char *version)
 {
     for (size_t i = 0; i < REVIEWS_COUNT; i++)
-        if (strcmp(review_resources[i].group, group) == 0 && strcmp(version, "v1") == 0)
+        if (string_equal(review_resources[i].group, group) && string_equal(version, "v1"))
             json_array_append_new(list, json_pack("{s:s+, s:s, s:b, s:s, s:[s]}", "name",
                                                   review_resources[i].singular, "s", "singularName",
                                                   review_resources[i].singular, "namespaced",
@@ -122,7 +123,7 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
         json_array_append_new(list, resource(info));
         add_subresources(api, list, info);
     }
-    if (strcmp(group, METRICS_GROUP) == 0 && strcmp(version, METRICS_VERSION) == 0) {
+    if (string_equal(group, METRICS_GROUP) && string_equal(version, METRICS_VERSION)) {
         add_metered(list, "nodes", "NodeMetrics", false);
         add_metered(list, "pods", "PodMetrics", true);
     }
@@ -202,7 +203,7 @@ void respond_unserved(struct api_request *request)
 {
     static const char text[] = "404 page not found\n";
     json_auto_t *groups = groups_by_name(request->api);
-    if (request->parts_count > 1 && strcmp(request->parts[0], "apis") == 0 &&
+    if (request->parts_count > 1 && string_equal(request->parts[0], "apis") &&
         json_object_get(groups, request->parts[1]) == NULL)
         respond(request, 404, "text/plain; charset=utf-8",
                 (struct bytes){(const uint8_t *)text, sizeof(text) - 1});

@@ -160,7 +160,7 @@ static size_t index_of(const struct remainder *remainder, const struct list_curs
     size_t index = 0;
     for (; index < remainder->texts_count; index++) {
         const uint8_t *at = remainder->data.data + remainder->items[index].cursor_offset;
-        if (at[0] == cursor->part && strcmp((const char *)at + 1, cursor->after) == 0)
+        if (at[0] == cursor->part && string_equal((const char *)at + 1, cursor->after))
             break;
     }
     return index;

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_field.h"
@@ -21,7 +21,7 @@ static size_t reported_length(const char *path)
 {
     static const char *const maps[] = {".labels[", ".annotations[", ".matchLabels[", ".selector[",
                                        ".nodeSelector["};
-    if (strcmp(path, "metadata.annotations[" MODEL_ANNOTATION_SOURCE_RANGES "]") == 0)
+    if (string_equal(path, "metadata.annotations[" MODEL_ANNOTATION_SOURCE_RANGES "]"))
         return strlen(path);
     for (size_t i = 0; i < ARRAY_LENGTH(maps); i++) {
         const char *found = strstr(path, maps[i]);
@@ -82,7 +82,7 @@ static bool is_undecodable(const struct api_request *request, const struct model
     return issue->reason == MODEL_REASON_DOCUMENT || issue->reason == MODEL_REASON_UNKNOWN_FIELD ||
            (!is_patch &&
             ((issue->reason == MODEL_REASON_TYPE_INVALID && is_typed(request, issue->path)) ||
-             strcmp(issue->path, "kind") == 0 || strcmp(issue->path, "apiVersion") == 0));
+             string_equal(issue->path, "kind") || string_equal(issue->path, "apiVersion")));
 }
 
 void respond_issues(struct api_request *request, int status, const char *reason,
@@ -222,7 +222,7 @@ json_t *body_document(struct api_request *request)
     /* Another group renames fields, so convert the object before anything merges or compares it. */
     if (json != NULL && version != NULL && version->group != NULL &&
         request->method != HTTP1_DELETE &&
-        (given[0] == '\0' || strcmp(given, version->api_version) == 0)) {
+        (given[0] == '\0' || string_equal(given, version->api_version))) {
         version->to_current(json);
         if (json_object_get(json, "kind") == NULL)
             json_object_set_new(json, "kind", json_string(kind->name));

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "failures.h"
@@ -38,7 +37,7 @@ json_t *status_details(const char *group, const char *kind, const char *name)
 static json_t *causes_from(const char *message)
 {
     size_t length = strcspn(message, ": ");
-    bool has_field = length > 0 && strncmp(message + length, ": ", 2) == 0;
+    bool has_field = length > 0 && string_has_prefix(message + length, ": ");
     const char *rest = has_field ? message + length + 2 : message;
     const char *reason = string_has_prefix(rest, "Forbidden: ")      ? "FieldValueForbidden"
                          : string_has_prefix(rest, "Required value") ? "FieldValueRequired"
@@ -66,7 +65,7 @@ static json_t *subject_details(const struct api_request *request, int status)
     const struct model_kind_info *kind = subject->kind;
     const char *name = subject->name != NULL ? subject->name : request->subject_name;
     if (status == 422 && !kind->is_custom && subject->subresource != NULL &&
-        strcmp(subject->subresource, "scale") == 0)
+        string_equal(subject->subresource, "scale"))
         return status_details("autoscaling", "Scale", name);
     if (status == 422 ||
         (status == 409 && request->method == HTTP1_DELETE && !kind->defines_namespace))

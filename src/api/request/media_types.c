@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 /* A body's encoding is detected from its first bytes. The form type is the default of curl, with
  * which people send JSON. */
 static const char *const readable[] = {"application/json", "application/yaml", MEDIA_TYPE_PROTOBUF,
@@ -36,7 +38,7 @@ bool media_types_prefer_protobuf(const struct api_request *request)
 {
     const char *accept = buf_text(&request->accept);
     char range[MEDIA_RANGE_BYTES_MAX];
-    return media_range_next(&accept, range) && strcmp(range, MEDIA_TYPE_PROTOBUF) == 0;
+    return media_range_next(&accept, range) && string_equal(range, MEDIA_TYPE_PROTOBUF);
 }
 
 static bool is_absent_or_names(const struct buf *header, const char *const *types)

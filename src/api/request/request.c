@@ -4,13 +4,13 @@
 
 #include "api/token.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/percent.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "request.h"
 #include "wire/codec.h"
 
@@ -73,7 +73,7 @@ static const char *segment_problem(const char *segment)
 {
     if (segment[0] == '\0')
         return "has two slashes in a row";
-    if (strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0)
+    if (string_equal(segment, ".") || string_equal(segment, ".."))
         return "has a path segment \".\" or \"..\"";
     for (; *segment != '\0'; segment++)
         if (*segment == '/' || (uint8_t)*segment < ' ' || *segment == 0x7f)
@@ -163,7 +163,7 @@ void request_parse_target(struct api_request *request, const char *target)
 const char *request_query(const struct api_request *request, const char *name)
 {
     for (size_t i = 0; i < request->queries_count; i++)
-        if (strcmp(request->queries[i].name, name) == 0)
+        if (string_equal(request->queries[i].name, name))
             return request->queries[i].value;
     return NULL;
 }
@@ -179,13 +179,13 @@ void request_override_query(struct api_request *request, const char *name, const
 bool request_flag(const struct api_request *request, const char *name)
 {
     const char *value = request_query(request, name);
-    return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
+    return value != NULL && strcasecmp(value, "false") != 0 && !string_equal(value, "0");
 }
 
 bool request_strict_flag(const struct api_request *request, const char *name)
 {
     const char *value = request_query(request, name);
-    return value != NULL && (strcasecmp(value, "true") == 0 || strcmp(value, "1") == 0);
+    return value != NULL && (strcasecmp(value, "true") == 0 || string_equal(value, "1"));
 }
 
 /* The typical size of a parsed JSON value with its key, apart from the bytes of a string. */

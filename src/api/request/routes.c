@@ -1,6 +1,7 @@
 /* Finds what the path of a request names. */
 #include "routes.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "model/validation/name.h"
 #include "server/route.h"
 
@@ -17,7 +18,7 @@ const struct subresource *subresource_find(const struct api *api,
     const struct route_tables *tables = api->routes;
     for (size_t i = 0; i < tables->subresources_count; i++) {
         const struct subresource *row = &tables->subresources[i];
-        if (strcmp(row->name, name) == 0 && subresource_applies(row, kind))
+        if (string_equal(row->name, name) && subresource_applies(row, kind))
             return row;
     }
     return NULL;
@@ -25,7 +26,7 @@ const struct subresource *subresource_find(const struct api *api,
 
 static bool is(const struct api_request *request, size_t index, const char *text)
 {
-    return index < request->parts_count && strcmp(request->parts[index], text) == 0;
+    return index < request->parts_count && string_equal(request->parts[index], text);
 }
 
 static const char *part_at(const struct api_request *request, size_t index)
@@ -43,7 +44,7 @@ static void rewrite_watch(struct api_request *request)
         return;
     buf_printf(&text, "metadata.name=%s", request->url.name);
     /* A forwarded request has this term already. Authorization recognizes it only on its own. */
-    if (selector != NULL && selector[0] != '\0' && strcmp(selector, buf_text(&text)) != 0)
+    if (selector != NULL && selector[0] != '\0' && !string_equal(selector, buf_text(&text)))
         buf_printf(&text, ",%s", selector);
     request_override_query(request, "fieldSelector", buf_text(&text));
     request->url.name = "";
@@ -100,7 +101,7 @@ static bool matches(struct api_request *request, const char *path)
         path = part + length;
         if (index >= request->parts_count)
             return false;
-        if (strcmp(part, "...") == 0)
+        if (string_equal(part, "..."))
             return true;
         if (strncmp(part, "{name}", length) == 0)
             name = request->parts[index];
@@ -162,7 +163,7 @@ enum access_rule route_rule_of(struct api *api, const char *verb, const char *pa
     /* Treat unknown verbs as PATCH, which no non-resource route accepts. */
     struct api_request request = {.api = api, .method = HTTP1_PATCH};
     for (size_t i = 0; i < ARRAY_LENGTH(verbs); i++)
-        if (strcmp(verbs[i].verb, verb) == 0)
+        if (string_equal(verbs[i].verb, verb))
             request.method = verbs[i].method;
     request_parse_path(&request, path, strlen(path));
     route_resolve(&request);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_writer.h"
 #include "resource.h"
 
@@ -83,7 +84,7 @@ static const char *contradiction(const struct api_request *request,
         return "sendInitialEvents: Forbidden: it applies only to a watch";
     if (match[0] == '\0')
         return NULL;
-    if (strcmp(match, "NotOlderThan") != 0 && (!options->exact || options->watch))
+    if (!string_equal(match, "NotOlderThan") && (!options->exact || options->watch))
         return "resourceVersionMatch: Unsupported value: use NotOlderThan, or Exact for a list";
     if (options->continues)
         return "resourceVersionMatch: Forbidden: it cannot be combined with continue";
@@ -101,7 +102,7 @@ bool list_options_parse(struct api_request *request, struct list_options *ret_op
     struct list_options *options = ret_options;
     *options = (struct list_options){
         .watch = request_flag(request, "watch"),
-        .exact = strcmp(parameter(request, "resourceVersionMatch"), "Exact") == 0,
+        .exact = string_equal(parameter(request, "resourceVersionMatch"), "Exact"),
         .continues = parameter(request, "continue")[0] != '\0',
         .bookmarks = request_flag(request, "allowWatchBookmarks"),
         .marks_initial_end = request_flag(request, "sendInitialEvents"),
@@ -111,7 +112,7 @@ bool list_options_parse(struct api_request *request, struct list_options *ret_op
         !parse_number(request, "timeoutSeconds", true, &options->timeout_s))
         return false;
     /* As in Kubernetes, a client that accepts any version gets one page. Informers start so. */
-    if (strcmp(parameter(request, "resourceVersion"), "0") == 0 && !options->continues)
+    if (string_equal(parameter(request, "resourceVersion"), "0") && !options->continues)
         options->limit = 0;
     if (options->timeout_s > UINT32_MAX)
         options->timeout_s = 0;

@@ -89,8 +89,8 @@ static bool shows_generation(const struct model_kind_info *kind)
         [MODEL_KIND_PRIORITYCLASS] = true,
     };
     return kind->pod_keys != NULL || kind->is_custom || kind->defines_resource ||
-           others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0 ||
-           strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
+           others[kind->kind] || string_equal(kind->group, "shoal.dev") ||
+           string_equal(kind->group, MODEL_ADMISSION_GROUP);
 }
 
 static uint64_t shown_generation(const struct store_object *object,
@@ -206,7 +206,7 @@ static bool has_computed_fields(const struct store_object *object,
 {
     const struct api_kind *hooks = api_kind(kind);
     bool enriched = hooks->enriches_only_implicit
-                        ? strcmp(strrchr(object->key, '/') + 1, hooks->implicit->name) == 0
+                        ? string_equal(strrchr(object->key, '/') + 1, hooks->implicit->name)
                         : hooks->enrich != NULL;
     return kind->is_custom || enriched || hooks->status != NULL || hooks->complete != NULL ||
            model_has_implied(kind) || status_is_writable(kind);
@@ -230,7 +230,7 @@ static struct bytes usual_metadata(struct bytes body, const struct model_kind_in
     struct slice_cursor cursor = {.object = slice_from_member(body, "metadata")};
     bool usual = slice_text(slice_member(body, "apiVersion"), api_version, sizeof(api_version)) &&
                  slice_text(slice_member(body, "kind"), name, sizeof(name)) &&
-                 strcmp(api_version, kind->api_version) == 0 && strcmp(name, kind->name) == 0 &&
+                 string_equal(api_version, kind->api_version) && string_equal(name, kind->name) &&
                  (kind->sealed || slice_member(body, "shoal").size_bytes == 0);
     while (usual && slice_next_member(&cursor))
         usual = !is_set_by_server(cursor.key);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backends/backend.h"
+#include "base/text.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"
 #include "model/custom/object.h"
@@ -42,8 +43,8 @@ bool view_parse(struct api_request *request, const struct model_kind_info *kind,
     struct error error = ERROR_INIT;
     *ret_view = (struct view){
         .kind = kind,
-        .objects = include != NULL && strcmp(include, "Object") == 0,
-        .no_objects = include != NULL && strcmp(include, "None") == 0,
+        .objects = include != NULL && string_equal(include, "Object"),
+        .no_objects = include != NULL && string_equal(include, "None"),
         .old_version = view_old_version(request, kind),
     };
     choose_form(buf_text(&request->accept), ret_view);
@@ -69,7 +70,7 @@ void view_narrow(const struct view *view, struct resource_path *path)
 {
     for (size_t i = 0; i < view->query.fields_count; i++) {
         const struct model_query_term *term = &view->query.fields[i];
-        if (strcmp(term->key, "metadata.name") == 0 && !term->negated && term->values_count == 1 &&
+        if (string_equal(term->key, "metadata.name") && !term->negated && term->values_count == 1 &&
             (!path->kind->namespaced || path->namespace_name[0] != '\0'))
             path->name = term->values[0];
     }
@@ -137,7 +138,7 @@ static void add_definition(json_t *definitions, const char *name, const char *ty
 {
     json_array_append_new(definitions, json_pack("{s:s, s:s%, s:s, s:s, s:i}", "name", name, "type",
                                                  type, strcspn(type, "/"), "format",
-                                                 strcmp(name, "Name") == 0 ? "name" : "",
+                                                 string_equal(name, "Name") ? "name" : "",
                                                  "description", "", "priority", (int)wide));
 }
 
@@ -185,12 +186,12 @@ static json_t *value_of(const struct model_column *column, const struct model_ce
 {
     const char *text = buf_text(&cell->text);
     const char *slash = strchr(column->type, '/'), *type = slash != NULL ? slash + 1 : column->type;
-    if (strcmp(type, "blank") == 0 && strcmp(text, "<none>") == 0)
+    if (string_equal(type, "blank") && string_equal(text, "<none>"))
         return json_string("");
-    if (strcmp(type, "integer") == 0)
+    if (string_equal(type, "integer"))
         return json_integer(strtoll(text, NULL, 10));
-    if (strcmp(type, "boolean") == 0)
-        return json_boolean(strcmp(text, "true") == 0);
+    if (string_equal(type, "boolean"))
+        return json_boolean(string_equal(text, "true"));
     return json_string(text);
 }
 

@@ -7,7 +7,7 @@
 
 #include "admin/admin.h"
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "request/routes.h"
 
 /* Returns true for routes about this node or the membership, which are served before
@@ -33,7 +33,7 @@ bool bootstrap_excludes(struct api_request *request)
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;
     if (request->url.resource != NULL)
-        return strcmp(request->url.resource, "nodes") != 0;
+        return !string_equal(request->url.resource, "nodes");
     return route != NULL && route->rule != RULE_AUTHENTICATED &&
            !access_rule_reads_query(route->rule) && !is_about_node(route);
 }

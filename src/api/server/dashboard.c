@@ -4,6 +4,7 @@
 
 #include "auth/oidc.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "dashboard/files.h"
 #include "read/read.h"
 
@@ -28,7 +29,7 @@ void dashboard_handle(struct api_request *request)
 {
     const char *name = request->name != NULL ? request->name : "index.html";
     const struct dashboard_file *file = dashboard_files;
-    while (file->name != NULL && strcmp(file->name, name) != 0)
+    while (file->name != NULL && !string_equal(file->name, name))
         file++;
     if (file->name == NULL) {
         respond_unserved(request);

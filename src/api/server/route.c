@@ -14,6 +14,7 @@
 #include "auth/oidc.h"
 #include "auth/sessions.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "bootstrap.h"
 #include "custom/custom.h"
 #include "dashboard.h"
@@ -371,7 +372,7 @@ const struct route_tables route_tables = {routes, ARRAY_LENGTH(routes), subresou
 /* Returns true for the requests whose operation in admission is CONNECT. */
 static bool is_connection(const struct subresource *subresource)
 {
-    return subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
+    return subresource->rule == RULE_RESOURCE_CREATE || string_equal(subresource->name, "proxy");
 }
 
 static bool open_connection(struct write *write)
@@ -505,7 +506,7 @@ static void serve_route(struct api_request *request)
         session_create};
     struct error error = ERROR_INIT;
     bool writes = request->route->handle == offsite_start_operation &&
-                  strcmp(request->name, "configure") == 0;
+                  string_equal(request->name, "configure");
     for (size_t i = 0; i < ARRAY_LENGTH(writers); i++)
         writes = writes || request->route->handle == writers[i];
     /* Requests that any pod may send could flood the log, so their handlers decide. */

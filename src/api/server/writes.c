@@ -10,6 +10,7 @@
 #include "backends/backend.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "custom/conversion.h"
 #include "custom/definitions.h"
 #include "request/pending.h"
@@ -236,7 +237,7 @@ void writes_run(struct write *write)
 {
     ASSERT(write->state < WRITE_COMMITTING);
     write->path = write->request->subject; /* The kind of a custom resource may have changed. */
-    if (!has_read(write) || strcmp(facts_of(write).text, write->facts.text) != 0)
+    if (!has_read(write) || !string_equal(facts_of(write).text, write->facts.text))
         write_read_again(write);
     step(write);
 }

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
 #include "model/units/timestamp.h"
@@ -27,7 +28,7 @@ static const char *first_violation(const struct status_violation *list, size_t c
 static bool status_holds(const json_t *status, const char *type)
 {
     const json_t *condition = field_find(json_object_get(status, "conditions"), "type", type);
-    return strcmp(field_text(condition, "status"), "True") == 0;
+    return string_equal(field_text(condition, "status"), "True");
 }
 
 static const char *check_job_conditions(const json_t *before, const json_t *status)
@@ -55,7 +56,7 @@ static const char *check_job_counts(const json_t *spec, const json_t *before, co
 {
     const bool is_finished = status_holds(status, "Complete") || status_holds(status, "Failed");
     const bool is_elastic =
-        strcmp(field_text(spec, "completionMode"), "Indexed") == 0 &&
+        string_equal(field_text(spec, "completionMode"), "Indexed") &&
         field_number(spec, "completions", 0) == field_number(spec, "parallelism", 0);
     const int64_t active = field_number(status, "active", 0),
                   ready = field_number(status, "ready", 0);
@@ -81,7 +82,7 @@ static const char *check_job_counts(const json_t *spec, const json_t *before, co
 static bool time_was_changed(const json_t *before, const json_t *status, const char *name)
 {
     return field_text(before, name)[0] != '\0' &&
-           strcmp(field_text(before, name), field_text(status, name)) != 0;
+           !string_equal(field_text(before, name), field_text(status, name));
 }
 
 static const char *check_job_times(const json_t *spec, const json_t *before, const json_t *status)
@@ -109,7 +110,7 @@ static const char *check_job_times(const json_t *spec, const json_t *before, con
 
 static const char *check_job_indexes(const json_t *spec, const json_t *status)
 {
-    const bool is_indexed = strcmp(field_text(spec, "completionMode"), "Indexed") == 0;
+    const bool is_indexed = string_equal(field_text(spec, "completionMode"), "Indexed");
     const int64_t completions = is_indexed ? field_number(spec, "completions", 0) : 0;
     MEM_AUTO bool *is_listed = MEM_NEW_ARRAY(bool, (size_t)completions + 1);
     const int64_t completed_count =

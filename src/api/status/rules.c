@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "custom/custom.h"
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
@@ -17,7 +18,7 @@ static const char *const budget_fields[] = {"disruptedPods", NULL};
 
 static bool is_load_balancer(const json_t *service)
 {
-    return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0;
+    return string_equal(field_text(service, "spec.type"), "LoadBalancer");
 }
 
 static bool check_service(struct api_request *request, const struct resource_path *path,
@@ -53,9 +54,9 @@ static bool fails_replaceable_pod(const json_t *pod, const json_t *status)
     bool is_controlled = false;
     JSON_ARRAY_FOREACH (owner, field_at(pod, "metadata.ownerReferences"))
         is_controlled = is_controlled || field_true(owner, "controller");
-    return is_controlled && (policy[0] == '\0' || strcmp(policy, "Always") == 0) &&
-           strcmp(field_text(status, "phase"), "Failed") == 0 &&
-           strcmp(field_text(pod, "status.phase"), "Failed") != 0;
+    return is_controlled && (policy[0] == '\0' || string_equal(policy, "Always")) &&
+           string_equal(field_text(status, "phase"), "Failed") &&
+           !string_equal(field_text(pod, "status.phase"), "Failed");
 }
 
 static bool is_external_job(const json_t *job)

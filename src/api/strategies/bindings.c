@@ -5,6 +5,7 @@
 #include "auth/subjects.h"
 #include "auth/trust.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
 #include "request/request.h"
@@ -20,7 +21,7 @@ static json_t *subjects_foreign(const json_t *binding, const char *namespace_nam
     char home[SUBJECT_HOME_BYTES];
     JSON_ARRAY_FOREACH (subject, json_object_get(binding, "subjects"))
         if (subject_home(subject_read(subject, namespace_name, &name), home) &&
-            strcmp(home, namespace_name) != 0)
+            !string_equal(home, namespace_name))
             json_object_set_new_nocheck(accounts, buf_text(&name), json_true());
     return accounts;
 }
@@ -76,7 +77,7 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
         return true;
     JSON_ARRAY_FOREACH (item, json_object_get(binding, "subjects")) {
         const struct rbac_subject subject = subject_read(item, scope, &name);
-        const bool is_foreign = subject_home(subject, home) && strcmp(home, scope) != 0;
+        const bool is_foreign = subject_home(subject, home) && !string_equal(home, scope);
         const bool needs_trust = is_foreign && !subject_is_named_by_tenant(subject, binding);
         if (needs_trust && !trust_allows_privilege(
                                request, home, object,

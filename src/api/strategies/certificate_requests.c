@@ -5,6 +5,7 @@
 #include "auth/authorize.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -42,12 +43,12 @@ bool certificate_request_choose(struct api_request *request, const struct resour
 
 static bool is_decision(const char *type)
 {
-    return strcmp(type, "Approved") == 0 || strcmp(type, "Denied") == 0;
+    return string_equal(type, "Approved") || string_equal(type, "Denied");
 }
 
 static bool is_final(const char *type)
 {
-    return is_decision(type) || strcmp(type, "Failed") == 0;
+    return is_decision(type) || string_equal(type, "Failed");
 }
 
 /* Returns why a condition is invalid, or NULL. */
@@ -58,11 +59,11 @@ static const char *condition_problem(const json_t *conditions, const json_t *con
         return "each needs a type";
     if (field_find(conditions, "type", type) != condition)
         return "each type may appear only once";
-    if (strcmp(state, "True") == 0)
+    if (string_equal(state, "True"))
         return NULL;
     if (is_final(type))
         return "the status of Approved, Denied and Failed must be True";
-    return strcmp(state, "False") == 0 || strcmp(state, "Unknown") == 0
+    return string_equal(state, "False") || string_equal(state, "Unknown")
                ? NULL
                : "the status must be True, False or Unknown";
 }
@@ -122,7 +123,7 @@ static void add_times(wall_ms_t now_wall_ms, const json_t *before, json_t *condi
 static const char *certificate_problem(const char *before, const char *after)
 {
     buf_auto_t pem = BUF_INIT;
-    if (strcmp(before, after) == 0)
+    if (string_equal(before, after))
         return NULL;
     if (before[0] != '\0')
         return "cannot be changed once it is set";
@@ -167,7 +168,7 @@ static void restore_other_part(bool approves, const json_t *object, json_t *stat
 bool certificate_request_check_status(struct api_request *request, const struct resource_path *path,
                                       const json_t *object, json_t *status)
 {
-    bool approves = strcmp(path->subresource, "approval") == 0;
+    bool approves = string_equal(path->subresource, "approval");
     const json_t *before = field_at(object, "status.conditions");
     restore_other_part(approves, object, status);
     json_t *after = json_object_get(status, "conditions");

@@ -5,6 +5,7 @@
 #include "auth/issuer.h"
 #include "auth/trust.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -38,7 +39,7 @@ static bool check_issuer(struct api_request *request, const json_t *json)
 {
     const json_t *url = json_object_get(field_at(json, "metadata.annotations"), ISSUER_ANNOTATION);
     const char *problem = NULL;
-    if (url != NULL && strcmp(field_text(json, "metadata.name"), ISSUER_NAMESPACE) != 0)
+    if (url != NULL && !string_equal(field_text(json, "metadata.name"), ISSUER_NAMESPACE))
         problem = "applies only to the namespace " ISSUER_NAMESPACE;
     else if (url != NULL && !issuer_url_is_valid(json_text(url)))
         problem = "must be an https URL of at most 255 characters, without a query or a fragment";

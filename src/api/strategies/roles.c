@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kube/kubernetes.h"
@@ -45,7 +46,7 @@ static bool is_namespaced(const char *group, const char *resource)
 {
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (strcmp(info->plural, resource) == 0 && strcmp(info->group, group) == 0)
+        if (string_equal(info->plural, resource) && string_equal(info->group, group))
             return info->namespaced;
     }
     return false;
@@ -73,7 +74,7 @@ static bool holds_action(struct comparison *comparison, struct access_attrs attr
 
 static bool holds_path(struct comparison *comparison, const char *verb, const char *path)
 {
-    bool is_pattern = strcmp(verb, "*") == 0 || strchr(path, '*') != NULL;
+    bool is_pattern = string_equal(verb, "*") || strchr(path, '*') != NULL;
     const struct access_attrs attrs = {
         .verb = verb,
         .path = path,
@@ -199,7 +200,7 @@ static json_t *status_part(const json_t *rule)
             json_array_append(writes, json_array_get(verbs, i));
     for (size_t i = 0; i < json_array_size(resources); i++) {
         const char *slash = strchr(text_at(resources, i), '/');
-        if (slash != NULL && strcmp(slash, "/status") == 0)
+        if (slash != NULL && string_equal(slash, "/status"))
             json_array_append(statuses, json_array_get(resources, i));
     }
     if (json_array_size(statuses) > 0)

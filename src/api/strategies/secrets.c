@@ -8,6 +8,7 @@
 #include "auth/trust.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -121,12 +122,12 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
 {
     const struct bytes body = model_object_body(object);
     char type[sizeof(TYPE)];
-    if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || strcmp(type, TYPE) != 0)
+    if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || !string_equal(type, TYPE))
         return true;
     json_auto_t *secret = model_body_parse(body);
     json_auto_t *before = path->name != NULL ? object_find(request->api, path) : NULL;
-    const bool has_same_account = strcmp(field_text(before, "type"), TYPE) == 0 &&
-                                  strcmp(account_of(before), account_of(secret)) == 0;
+    const bool has_same_account = string_equal(field_text(before, "type"), TYPE) &&
+                                  string_equal(account_of(before), account_of(secret));
     return account_of(secret)[0] == '\0' ||
            (complete_secret(request, has_same_account ? before : NULL, secret) &&
             grant_reload(request, secret, object));

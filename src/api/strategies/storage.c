@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -57,10 +58,10 @@ static bool note_handle(struct handle_search *search, const struct store_object 
     if (!model_volume_sources_match(KUBE_OF(persistent_volume, pv)->spec->csi, search->source))
         return true;
     const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, pv);
-    if (strcmp(name, search->name) != 0)
+    if (!string_equal(name, search->name))
         search->other = name;
     if (model_volume_is_exclusive(volume))
-        search->exclusive = strcmp(name, search->name) != 0 ? name : search->exclusive;
+        search->exclusive = !string_equal(name, search->name) ? name : search->exclusive;
     else if (search->used == NULL && has_pods(search->core, volume))
         search->used = name;
     return search->exclusive == NULL;

@@ -167,7 +167,7 @@ void exec_begin(struct exec_session *session)
     };
     const char *words = session->kind == API_EXEC_RUN ? "command" : "path";
     for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
-        if (strcmp(request->queries[i].name, words) == 0)
+        if (string_equal(request->queries[i].name, words))
             argv[options.argv_count++] = request->queries[i].value;
     bool begun = operations_of(session)->open(host->context, session->pod_uid, &options, &callbacks,
                                               &session->exec, &error) == 0;
@@ -232,7 +232,7 @@ static void serve_exec(struct api_request *request, const struct wire_assignment
     const char *copy = request_query(request, "copy");
     if (copy == NULL)
         serve(request, assignment, API_EXEC_RUN);
-    else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
+    else if (string_equal(copy, "out") || string_equal(copy, "in"))
         serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
         respond_failure(request, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "exec.h"
 #include "spdy_link.h"
 
@@ -56,7 +57,7 @@ static void open_stream(struct streams *streams, const struct spdy_event *event)
     bool complete = true;
     spdy_link_accept(&streams->link, event->stream);
     for (int i = 0; i < CHANNELS_COUNT; i++) {
-        if (type != NULL && strcmp(type, names[i]) == 0)
+        if (type != NULL && string_equal(type, names[i]))
             streams->streams[i] = event->stream;
         complete = complete &&
                    (streams->streams[i] != 0 || !is_wanted(streams->session, (enum exec_channel)i));

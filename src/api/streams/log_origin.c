@@ -33,7 +33,7 @@ struct log_scope log_scope_of_query(struct api_request *request, const char *nam
 {
     struct log_scope scope = log_scope_of(request->api, namespace_name);
     const char *wanted = request_query(request, "scope");
-    if (wanted != NULL && strcmp(wanted, scope.id) != 0)
+    if (wanted != NULL && !string_equal(wanted, scope.id))
         scope.id[0] = '\0';
     return scope;
 }
@@ -85,13 +85,13 @@ static bool is_in_scope(const struct log_scope *scope, const struct log_source *
     const char *id = field_text(origin, "scope");
     if (scope->id[0] == '\0')
         return false;
-    return id[0] != '\0' ? strcmp(id, scope->id) == 0
+    return id[0] != '\0' ? string_equal(id, scope->id)
                          : source->started_wall_ms >= scope->created_wall_ms;
 }
 
 bool log_filter_matches(const struct log_filter *filter, const struct log_source *source)
 {
-    if (filter->pod_name != NULL && strcmp(filter->pod_name, source->pod_name) != 0)
+    if (filter->pod_name != NULL && !string_equal(filter->pod_name, source->pod_name))
         return false;
     json_auto_t *origin = json_loads(source->origin, 0, NULL);
     return is_in_scope(&filter->scope, source, origin) &&

@@ -26,10 +26,10 @@ static bool consider(void *context, const struct log_source *source)
 {
     struct lookup *lookup = context;
     bool is_wanted =
-        lookup->wanted != NULL ? strcmp(lookup->wanted, source->archive) == 0 : source->is_removed;
+        lookup->wanted != NULL ? string_equal(lookup->wanted, source->archive) : source->is_removed;
     if (!is_wanted || source->archive[0] == '\0')
         return true;
-    if (strcmp(lookup->filter.pod_name, source->pod_name) != 0)
+    if (!string_equal(lookup->filter.pod_name, source->pod_name))
         return true;
     /* Look no further if the scope differs. Older archives cannot belong to a newer namespace. */
     if (log_filter_matches(&lookup->filter, source)) {
@@ -71,7 +71,7 @@ bool logs_relay_to_node(struct api_request *request, const char *namespace_name)
         return false;
     /* The other node may still know only an earlier namespace with this name. */
     const struct log_scope own = log_scope_of(request->api, namespace_name);
-    if (scope == NULL || strcmp(scope, own.id) != 0)
+    if (scope == NULL || !string_equal(scope, own.id))
         respond_failure(request, 404, "NotFound", NULL,
                         "the scope parameter does not match namespace %s; list its logs again",
                         namespace_name);
@@ -144,7 +144,7 @@ void logs_find_terminated(struct api_request *request, const struct resource_pat
 {
     json_auto_t *pod = pods_find(request->api, path->namespace_name, path->name);
     /* A Pod that remains after its containers were removed has its logs in an archive too. */
-    const bool is_pending = strcmp(field_text(pod, "status.phase"), "Pending") == 0;
+    const bool is_pending = string_equal(field_text(pod, "status.phase"), "Pending");
     if (is_pending) {
         pods_reject_unscheduled(request, path, "it has no logs");
         return;

@@ -6,6 +6,7 @@
 #include "api/host/exec.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "port_forward.h"
 #include "spdy_link.h"
 #include "streams.h"
@@ -97,7 +98,7 @@ static struct forwarded *find(struct forwarding *forwarding, const char *id)
 {
     struct forwarded *one = NULL;
     LIST_FOREACH (one, &forwarding->all, link)
-        if (strcmp(one->id, id) == 0)
+        if (string_equal(one->id, id))
             return one;
     if (forwarding->count == CONNECTIONS_MAX || strlen(id) > ID_CHARS_MAX)
         return NULL;
@@ -137,7 +138,7 @@ static void open_stream(struct forwarding *forwarding, const struct spdy_event *
         return;
     }
     spdy_link_accept(&forwarding->spdy, event->stream);
-    if (strcmp(type, "error") == 0)
+    if (string_equal(type, "error"))
         one->error_stream = event->stream;
     else
         one->data_stream = event->stream;

@@ -7,6 +7,7 @@
 
 #include "api/host/exec.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "port_forward.h"
 
 #define PORTS_MAX 64
@@ -114,7 +115,7 @@ static int parse(const struct api_request *request, struct ports *ports)
 {
     for (size_t i = 0; i < request->queries_count; i++) {
         char *end = request->queries[i].value;
-        bool named = strcmp(request->queries[i].name, "ports") == 0;
+        bool named = string_equal(request->queries[i].name, "ports");
         for (const char *at = end; named && (at == end || *end == ','); at = end + 1) {
             long number = strtol(at, &end, 10);
             if (number < 1 || number > UINT16_MAX || (*end != ',' && *end != '\0') ||

@@ -4,6 +4,7 @@
 #include "auth/authorize.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -19,7 +20,7 @@ void pods_reject_unscheduled(struct api_request *request, const struct resource_
         respond_not_found(request, &model_kind_pod, path->name);
     else
         respond_failure(request, 400, "BadRequest", NULL, "pod %s %s, so %s%s%s", path->name,
-                        strcmp(field_text(pod, "status.phase"), "Pending") == 0
+                        string_equal(field_text(pod, "status.phase"), "Pending")
                             ? "is not scheduled yet"
                             : "is no longer on a reachable node",
                         consequence, why != NULL && why[0] != '\0' ? ": " : "",
@@ -73,7 +74,7 @@ bool target_check_container(struct api_request *request)
     for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
         JSON_ARRAY_FOREACH (item, field_at(pod, lists[i])) {
             const char *other = field_text(item, "name");
-            is_valid = is_valid || (name != NULL && strcmp(name, other) == 0);
+            is_valid = is_valid || (name != NULL && string_equal(name, other));
             buf_printf(&names, "%s%s", names.size_bytes > 0 ? " " : "", other);
         }
     /* Clients match on the wording of Kubernetes. */

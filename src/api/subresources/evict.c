@@ -1,6 +1,7 @@
 /* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
  * PodDisruptionBudget can defer. The core decides (shoal/evictions.h). */
 #include "admission/admit.h"
+#include "base/text.h"
 #include "kinds/disruption_budgets.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -36,7 +37,7 @@ static void reject(struct api_request *request, const struct match *match)
 
 static bool is_starting(const json_t *pod)
 {
-    return strcmp(field_text(pod, "status.phase"), "Pending") == 0 &&
+    return string_equal(field_text(pod, "status.phase"), "Pending") &&
            field_text(pod, "spec.nodeName")[0] != '\0';
 }
 
@@ -79,7 +80,7 @@ static bool check_budget(struct api_request *request, const json_t *pod, const s
  * nothing. A pod that is starting may be Ready by now, so its budget's coordinator must know. */
 static bool is_exempt(const json_t *pod)
 {
-    const bool is_running = strcmp(field_text(pod, "status.phase"), "Running") == 0;
+    const bool is_running = string_equal(field_text(pod, "status.phase"), "Running");
     return (!is_running && !is_starting(pod)) ||
            field_at(pod, "metadata.deletionTimestamp") != NULL;
 }

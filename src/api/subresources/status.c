@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "custom/conversion.h"
 #include "lookup/lookup.h"
 #include "model/custom/object.h"
@@ -144,9 +145,9 @@ static bool check_identity(struct write *write)
     const char *namespace_name = field_text(write->body, "metadata.namespace");
     const char *uid = field_text(write->body, "metadata.uid");
     struct preconditions preconditions;
-    if (strcmp(name, write->path.name) != 0 ||
+    if (!string_equal(name, write->path.name) ||
         (write->path.kind->namespaced && namespace_name[0] != '\0' &&
-         strcmp(namespace_name, write->path.namespace_name) != 0)) {
+         !string_equal(namespace_name, write->path.namespace_name))) {
         respond_failure(request, 400, "BadRequest", NULL,
                         "the name or namespace in the body does not match the URL");
         return false;
@@ -158,7 +159,7 @@ static bool check_identity(struct write *write)
         return false;
     /* The request's own update of the object has already met the preconditions. */
     if (!write->has_committed &&
-        ((uid[0] != '\0' && strcmp(uid, field_text(write->current, "metadata.uid")) != 0) ||
+        ((uid[0] != '\0' && !string_equal(uid, field_text(write->current, "metadata.uid"))) ||
          is_of_older_version(write, preconditions.hlc))) {
         status_respond_conflict(request, &write->path);
         return false;
@@ -431,7 +432,7 @@ static bool respond_written(struct write *write)
     json_auto_t *object = object_find(request->api, &request->subject);
     if (request->subject.kind->is_custom) /* Its labels and annotations may have been converted. */
         copy_metadata(response, object);
-    if (strcmp(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")) == 0)
+    if (string_equal(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")))
         json_object_set(response, "metadata", json_object_get(object, "metadata"));
     changes_served(request, request->subject.kind, (struct presented){.tree = response});
     respond_json(request, 200, response);

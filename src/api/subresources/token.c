@@ -6,6 +6,7 @@
 #include "auth/authorize.h"
 #include "auth/trust.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "subresources.h"
@@ -22,7 +23,7 @@ static const char *pod_of(const json_t *spec)
     const json_t *reference = json_object_get(spec, "boundObjectRef");
     if (!json_is_object(reference))
         return NULL;
-    return strcmp(field_text(reference, "kind"), "Pod") == 0 ? field_text(reference, "name") : "";
+    return string_equal(field_text(reference, "kind"), "Pod") ? field_text(reference, "name") : "";
 }
 
 /* Validates the TokenRequest. Sends an error response and returns false if it is invalid. */
@@ -51,7 +52,7 @@ static bool bind_pod(struct api_request *request, const struct resource_path *pa
         return true;
     json_auto_t *pod = pods_find(request->api, path->namespace_name, name);
     const char *own = field_text(pod, "metadata.uid");
-    bool same = pod != NULL && (uid[0] == '\0' || strcmp(uid, own) == 0);
+    bool same = pod != NULL && (uid[0] == '\0' || string_equal(uid, own));
     if (same)
         json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
     else if (pod == NULL)

@@ -146,9 +146,9 @@ static void adopt_local(struct api_request *request)
 {
     struct api *api = request->api;
     struct api_volume_assignment wanted = {
-        .replace = strcmp(query(request, "replace"), "true") == 0,
-        .exchange = strcmp(query(request, "exchange"), "true") == 0,
-        .discard = strcmp(query(request, "discard"), "true") == 0};
+        .replace = string_equal(query(request, "replace"), "true"),
+        .exchange = string_equal(query(request, "exchange"), "true"),
+        .discard = string_equal(query(request, "discard"), "true")};
     struct model_key key;
     struct model_binding binding;
     TEXT_COPY(wanted.volume, query(request, "volume"));

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
+#include "base/text.h"
 #include "request/outflow.h"
 
 const char *api_volume_source_name(enum api_volume_source source)
@@ -72,7 +73,7 @@ void volumes_delta(struct api_request *request)
     struct error error = ERROR_INIT;
     void *handle = NULL;
     while (wanted.source < API_VOLUME_SOURCES_COUNT &&
-           strcmp(text_of(request, "source"), api_volume_source_name(wanted.source)) != 0)
+           !string_equal(text_of(request, "source"), api_volume_source_name(wanted.source)))
         wanted.source++;
     if (wanted.source == API_VOLUME_SOURCES_COUNT || wanted.to == 0) {
         respond_error(request, ERROR_INVALID, "the request needs a valid source and node");

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
+#include "base/text.h"
 #include "peers/gather.h"
 
 #define HERE "/shoal/v1/volumes/here"
@@ -22,7 +23,7 @@ static void on_measured(void *user, json_t *volumes)
     struct api_request *request = request_resume(user);
     if (request == NULL)
         json_decref(volumes);
-    else if (strcmp(request->path, HERE) == 0)
+    else if (string_equal(request->path, HERE))
         respond_json(request, 200, volumes);
     else
         gather(request, PEER_TARGET(HERE), volumes, &handler, json_array());

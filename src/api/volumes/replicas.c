@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -81,7 +82,7 @@ static json_t *present_last_failover(struct api *api, const struct store_object 
 /* Returns why a volume that asks for replicas has no VolumeReplication, or NULL if it soon will. */
 static const char *explain_absence(const struct model_binding *binding)
 {
-    if (binding->anywhere || strncmp(binding->volume, "pvc-", 4) != 0)
+    if (binding->anywhere || !string_has_prefix(binding->volume, "pvc-"))
         return "only volumes that Shoal provisions can be replicated";
     return NULL;
 }

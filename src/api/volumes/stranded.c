@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "bindings.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -63,8 +64,8 @@ static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");
     struct model_key key;
-    if (json_object_get(search->found, name) != NULL || strcmp(state, "Moved") == 0 ||
-        strcmp(state, "Deleted") == 0)
+    if (json_object_get(search->found, name) != NULL || string_equal(state, "Moved") ||
+        string_equal(state, "Deleted"))
         return;
     json_object_set_new(search->found, name,
                         model_key_parse(field_text(volume, "claim"), &key)
@@ -167,7 +168,7 @@ static void note_removed_pvc(struct removal_search *search, const struct store_o
 /* Returns the node that a provisioned PersistentVolume's affinity names, or "". */
 static const char *provisioned_node(const struct kube_persistent_volume *volume)
 {
-    if (strcmp(volume->spec->csi->driver, MODEL_VOLUME_DRIVER) == 0)
+    if (string_equal(volume->spec->csi->driver, MODEL_VOLUME_DRIVER))
         KUBE_FOREACH (term, volume->spec->node_affinity->required->node_selector_terms)
             KUBE_FOREACH (expression, term->match_expressions)
                 return expression->values.count > 0 ? expression->values.items[0] : "";
@@ -181,7 +182,7 @@ static void note_retained(struct removal_search *search, const struct store_obje
     const char *name = volume->metadata->name;
     if (json_object_get(search->common.found, name) == NULL &&
         volume->spec->persistent_volume_reclaim_policy == KUBE_RECLAIM_RETAIN &&
-        strcmp(provisioned_node(volume), search->name) == 0)
+        string_equal(provisioned_node(volume), search->name))
         json_object_set_new(
             search->common.found, name,
             json_sprintf("node %s has the only copy of the retained persistentvolume %s",

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -31,7 +32,7 @@ static void remove_protection(json_t *json, const char *finalizer)
     json_t *list = field_at(json, "metadata.finalizers");
     for (size_t i = json_array_size(list); i-- > 0;)
         if (json_is_string(json_array_get(list, i)) &&
-            strcmp(json_text(json_array_get(list, i)), finalizer) == 0) {
+            string_equal(json_text(json_array_get(list, i)), finalizer)) {
             json_array_remove(list, i);
             return;
         }
@@ -67,7 +68,7 @@ static void show_class(json_t *json)
 static void hide_class(json_t *json, const json_t *stored)
 {
     if (stored != NULL && model_claim_lacks_class(stored) &&
-        strcmp(field_text(json, "spec.storageClassName"), MODEL_CLASS_BUILTIN) == 0)
+        string_equal(field_text(json, "spec.storageClassName"), MODEL_CLASS_BUILTIN))
         json_object_del(json_object_get(json, "spec"), "storageClassName");
 }
 
@@ -156,7 +157,7 @@ bool pvc_choose(struct api_request *request, const struct resource_path *path, j
     if (!exists || !model_deletion_of(pvc->body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
     if (exists && find_volume_name(request->api, pvc, volume) &&
-        strcmp(field_text(json, "spec.volumeName"), volume) == 0)
+        string_equal(field_text(json, "spec.volumeName"), volume))
         restore_stored(json, stored, "volumeName");
     return true;
 }
@@ -303,7 +304,7 @@ static const struct store_object *find_holder(struct api *api,
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     CORE_OBJECTS_FOREACH (object, api->host.core,
                           model_key_prefix(&model_kind_volumebinding, NULL, prefix))
-        if (strcmp(KUBE_OF(volume_binding, object)->spec->volume, volume->metadata->name) == 0 &&
+        if (string_equal(KUBE_OF(volume_binding, object)->spec->volume, volume->metadata->name) &&
             !is_lapsed_reservation(api, object))
             return object;
     return NULL;

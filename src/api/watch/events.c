@@ -1,8 +1,8 @@
 /* Decides which event a change means for a watch, and sends it in the client's format. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "changes/notes.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
@@ -133,7 +133,7 @@ static bool is_in_other_version(const struct model_kind_info *kind, struct bytes
     char api_version[MODEL_KEY_TEXT_BYTES_MAX];
     return kind->is_custom &&
            (!slice_text(slice_member(text, "apiVersion"), api_version, sizeof(api_version)) ||
-            strcmp(api_version, kind->api_version) != 0);
+            !string_equal(api_version, kind->api_version));
 }
 
 static void send_logged(struct watch *watch, enum change_type type, const struct change *change)
@@ -154,7 +154,7 @@ static void send_logged(struct watch *watch, enum change_type type, const struct
 
 bool watch_covers(const struct watch *watch, const char *key)
 {
-    return watch->name != NULL ? strcmp(key, watch->prefix) == 0
+    return watch->name != NULL ? string_equal(key, watch->prefix)
                                : string_has_prefix(key, watch->prefix);
 }
 

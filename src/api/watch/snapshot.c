@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "changes/notes.h"
@@ -31,7 +30,7 @@ struct slice {
 
 static bool is_in_path(const struct slice *slice, const char *key)
 {
-    return slice->path->name != NULL ? strcmp(key, slice->prefix) == 0
+    return slice->path->name != NULL ? string_equal(key, slice->prefix)
                                      : string_has_prefix(key, slice->prefix);
 }
 

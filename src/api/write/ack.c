@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "write.h"
 
 /* By default, a write waits up to this long to become visible on all live nodes, so that the
@@ -31,7 +32,7 @@ bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *re
     }
     *ret_timeout_ms = (uint32_t)timeout_s * 1000;
     for (size_t i = 0; i < ARRAY_LENGTH(levels); i++)
-        if (strcmp(level, levels[i]) == 0) {
+        if (string_equal(level, levels[i])) {
             *ret_ack = (enum core_ack)i;
             return true;
         }

@@ -7,6 +7,7 @@
 #include "admission/port_conflicts.h"
 #include "admission/runtime_classes.h"
 #include "auth/trust.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
@@ -72,7 +73,7 @@ static bool same_hash_input(const struct model_kind_info *info, struct bytes bef
         return is_same;
     model_admitted_digest(before, was);
     model_admitted_digest(after, is);
-    return strcmp(was, is) == 0;
+    return string_equal(was, is);
 }
 
 /* Rejects a template whose hash collides with a running pod's template hash. Nodes look up a pod's

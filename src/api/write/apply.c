@@ -1,6 +1,7 @@
 /* Server-side apply: merges the request into the stored object (model/patch/managed_fields.h). */
 #include <string.h>
 
+#include "base/text.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
@@ -14,7 +15,7 @@ json_t *apply_read_config(struct api_request *request, const struct model_schema
     json_t *config = body_document(request);
     /* `shoal apply` sends a manifest as it is, which may have been exported from a cluster. */
     if (json_is_array(field_at(config, "metadata.managedFields")) &&
-        strcmp(manager, MODEL_MANAGER_SHOAL) != 0)
+        !string_equal(manager, MODEL_MANAGER_SHOAL))
         respond_failure(request, 400, "BadRequest", NULL, "metadata.managedFields must be nil");
     else if (config == NULL || model_patch_apply_fits(config, schema, &error) == 0)
         return config;

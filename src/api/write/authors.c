@@ -4,6 +4,7 @@
 #include "auth/trust.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/kubernetes.h"
@@ -87,6 +88,6 @@ bool authors_record(struct write *write)
         &authors, model_pairs_text(&KUBE_METADATA(stored)->annotations, MODEL_ANNOTATION_AUTHORS));
     if (changes && !is_trusted && (!kind->standalone || is_person))
         add_author(&authors, buf_text(&name));
-    return strcmp(buf_text(&authors), json_text(given)) == 0 ||
+    return string_equal(buf_text(&authors), json_text(given)) ||
            set_authors(write, after, buf_text(&authors));
 }

@@ -4,6 +4,7 @@
 #include "admission/port_conflicts.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "custom/custom.h"
 #include "floating/floating.h"
 #include "model/custom/object.h"
@@ -106,7 +107,7 @@ static void add_records(struct api *api, const struct resource_path *path, const
     if (changes_count > 0)
         json_object_set_new(json_object_get(body, "shoal"), "changes", json_integer(changes_count));
     if (status.counts && path->kind->custom->has_status &&
-        strcmp(status.api_version, definition->model.storage->api_version) == 0)
+        string_equal(status.api_version, definition->model.storage->api_version))
         json_object_del(body, "status");
     else if (status.hlc != 0)
         model_custom_supersede_status(status.hlc, body);

@@ -8,6 +8,7 @@
 
 #include "admission/admit.h"
 #include "admission/port_conflicts.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "request/failures.h"
@@ -29,10 +30,10 @@ static bool parse_propagation(struct api_request *request, const struct model_ki
     const char *policy = field_text(json, "propagationPolicy");
     if (policy[0] == '\0' && request_query(request, "propagationPolicy") != NULL)
         policy = request_query(request, "propagationPolicy");
-    options->orphans = strcmp(policy, "Orphan") == 0 || field_true(json, "orphanDependents");
-    options->foreground = strcmp(policy, "Foreground") == 0;
-    if (!options->orphans && policy[0] != '\0' && strcmp(policy, "Background") != 0 &&
-        strcmp(policy, "Foreground") != 0) {
+    options->orphans = string_equal(policy, "Orphan") || field_true(json, "orphanDependents");
+    options->foreground = string_equal(policy, "Foreground");
+    if (!options->orphans && policy[0] != '\0' && !string_equal(policy, "Background") &&
+        !string_equal(policy, "Foreground")) {
         respond_bad_option(request, "propagationPolicy", "FieldValueNotSupported",
                            "must be Background, Foreground or Orphan");
         return false;

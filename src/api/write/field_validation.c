@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "write.h"
 
 static const char *const directives[] = {
@@ -18,7 +19,7 @@ static bool find_directive(const struct api_request *request, enum model_unknown
     const char *given = request_query(request, "fieldValidation");
     *ret_directive = MODEL_UNKNOWN_WARNED;
     for (size_t i = 0; given != NULL && i < ARRAY_LENGTH(directives); i++)
-        if (strcmp(given, directives[i]) == 0) {
+        if (string_equal(given, directives[i])) {
             *ret_directive = (enum model_unknown)i;
             return true;
         }

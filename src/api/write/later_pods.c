@@ -5,6 +5,7 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -22,7 +23,7 @@
 static bool is_annotated(const struct kube_object_meta *metadata, const char *name,
                          const char *value)
 {
-    return strcmp(model_pairs_text(&metadata->annotations, name), value) == 0;
+    return string_equal(model_pairs_text(&metadata->annotations, name), value);
 }
 
 /* Admits the Deployment as if the user had given it the revision's template. Only an explanation of
@@ -60,7 +61,7 @@ static bool restoring_is_allowed(struct api_request *request, const char *key,
 static bool may_be_restored(const struct store_object *revision, const char *key)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    return model_owners_of(revision->body, owners) > 0 && strcmp(owners[0].key, key) == 0 &&
+    return model_owners_of(revision->body, owners) > 0 && string_equal(owners[0].key, key) &&
            model_is_revision(revision->key, revision->body) &&
            !is_annotated(KUBE_METADATA(revision), MODEL_ANNOTATION_ROLLOUT, "failed");
 }
@@ -139,7 +140,7 @@ static bool target_is_allowed(struct api_request *request, const char *key,
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         struct model_object target = {.canonical = NULL};
         if (!info->scalable ||
-            strcmp(info->name, field_text(after, "spec.scaleTargetRef.kind")) != 0 ||
+            !string_equal(info->name, field_text(after, "spec.scaleTargetRef.kind")) ||
             !model_key_set(&target.key, info->kind, autoscaler->key.namespace_name,
                            field_text(after, "spec.scaleTargetRef.name")))
             continue;

@@ -39,7 +39,7 @@ void author_init(struct api_request *request, const struct resource_path *path,
     const char *subresource = path->subresource != NULL ? path->subresource : "";
     const struct model_legacy_version *old_version = view_old_version(request, path->kind);
     /* Kubernetes records no time for the scale subresource. */
-    TEXT_COPY(author->time, strcmp(subresource, "scale") != 0 ? json_text(time) : "");
+    TEXT_COPY(author->time, !string_equal(subresource, "scale") ? json_text(time) : "");
     author->writer = (struct model_writer){
         .manager = author->manager,
         .api_version = old_version != NULL ? old_version->api_version : path->kind->api_version,
@@ -90,7 +90,7 @@ static void add_conflict(void *context, const json_t *entry, const char *path)
     buf_printf(&manager, "\"%s\"", field_text(entry, "manager"));
     if (field_text(entry, "subresource")[0] != '\0')
         buf_printf(&manager, " with subresource \"%s\"", field_text(entry, "subresource"));
-    if (strcmp(field_text(entry, "operation"), "Update") == 0)
+    if (string_equal(field_text(entry, "operation"), "Update"))
         buf_printf(&manager, " using %s", field_text(entry, "apiVersion"));
     json_array_append_new(conflicts->causes,
                           json_pack("{s:s, s:s+, s:s}", "reason", "FieldManagerConflict", "message",

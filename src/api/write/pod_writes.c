@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "managers.h"
@@ -113,7 +114,7 @@ static bool build_update(struct api_request *request, const struct model_object 
                                        .size_bytes = ret_body->size_bytes};
     const bool has_new_spec =
         !slice_equal(slice_member(before, "spec"), slice_member(core_request->body, "spec"));
-    const bool is_binding = strcmp(request->url.subresource, "binding") == 0;
+    const bool is_binding = string_equal(request->url.subresource, "binding");
     if (!is_binding && (has_new_spec || target->mirror.mutation != 0) &&
         !spec_update_is_allowed(request, core_request->key, before, &after))
         return false;
@@ -209,7 +210,7 @@ static bool check_binding(struct write *write)
     if (conflict == NULL && is_placed_by_workload(write->api, path))
         conflict = "only its workload can place the pod";
     if (field_text(write->body, "target.name")[0] == '\0' ||
-        (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))
+        (target_kind[0] != '\0' && !string_equal(target_kind, model_kind_node.name)))
         respond_failure(request, 422, "Invalid", NULL, "target: must name a Node");
     else if (write->current == NULL)
         respond_not_found(request, path->kind, path->name);

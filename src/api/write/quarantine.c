@@ -6,7 +6,6 @@
 
 #include "auth/authorize.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
@@ -29,9 +28,9 @@ static bool find_restriction(void *context, const struct core_quarantine *quaran
         !api_kind(model_kind_info(key.kind))->restricts_namespace)
         return true;
     bool is_itself =
-        key.kind == search->written->kind && strcmp(key.name, search->written->name) == 0;
+        key.kind == search->written->kind && string_equal(key.name, search->written->name);
     const char *restricted = key.namespace_name[0] != '\0' ? key.namespace_name : key.name;
-    if (!is_itself && strcmp(restricted, search->written->namespace_name) == 0)
+    if (!is_itself && string_equal(restricted, search->written->namespace_name))
         search->found = quarantine->key;
     return search->found == NULL;
 }

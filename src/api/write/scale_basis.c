@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -14,7 +15,7 @@ static bool chooses_count(const struct write *write, const struct kube_scale_dec
 {
     const uint32_t shown = model_effective_replicas(decision, before);
     const json_t *applied =
-        strcmp(write->request->url.subresource, "plan") == 0 ? write->document : write->config;
+        string_equal(write->request->url.subresource, "plan") ? write->document : write->config;
     /* An apply is merged with the stored count, which its client has not asked for. */
     if (applied != NULL && field_at(applied, "spec.replicas") == NULL &&
         shown != model_stored_replicas(before))

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 /* A container, and one of its mounts that can write to the PVC. */
 struct instance {
@@ -64,7 +64,7 @@ static bool is_default_program(const char *word, const char *image)
         return strstr(program, "entrypoint") != NULL;
     const char *suffix = program + name.size_bytes;
     return !is_interpreter(word) &&
-           (suffix[0] == '\0' || strcmp(suffix, "d") == 0 || strcmp(suffix, "-server") == 0);
+           (suffix[0] == '\0' || string_equal(suffix, "d") || string_equal(suffix, "-server"));
 }
 
 static size_t skip_default_program(const struct kube_container *container)
@@ -87,7 +87,7 @@ static bool run_same_program(const struct kube_container *a, const struct kube_c
         const bool second_ends = second == NULL || (second[0] == '-' && !counts_options);
         if (first_ends || second_ends)
             return first_ends && second_ends;
-        if (strcmp(first, second) != 0)
+        if (!string_equal(first, second))
             return false;
         counts_options = counts_options || is_interpreter(first);
     }
@@ -141,7 +141,7 @@ static struct instance *list_instances(const struct model_pod *pod, const char *
             continue;
         KUBE_FOREACH (mount, container->volume_mounts) {
             const struct model_volume *volume = model_pod_volume(pod, mount->name);
-            if (volume->kind != MODEL_VOLUME_CLAIM || strcmp(volume->claim, claim) != 0 ||
+            if (volume->kind != MODEL_VOLUME_CLAIM || !string_equal(volume->claim, claim) ||
                 volume->read_only || mount->read_only || mount->sub_path_expr[0] != '\0')
                 continue;
             MEM_GROW(instances, count, capacity);

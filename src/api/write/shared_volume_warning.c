@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/decode/pod.h"
@@ -53,10 +54,10 @@ static bool is_same_volume(const struct model_volume *a, const struct model_volu
     if (a->kind != b->kind)
         return false;
     if (a->kind == MODEL_VOLUME_REMOTE)
-        return strcmp(a->server, b->server) == 0 && strcmp(a->path, b->path) == 0;
+        return string_equal(a->server, b->server) && string_equal(a->path, b->path);
     return a->kind == MODEL_VOLUME_CLAIM
-               ? strcmp(a->claim, b->claim) == 0
-               : a->kind == MODEL_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
+               ? string_equal(a->claim, b->claim)
+               : a->kind == MODEL_VOLUME_HOST_PATH && string_equal(a->host_path, b->host_path);
 }
 
 /* Returns the first container of the pod that can write to the volume, or NULL. */
@@ -101,7 +102,7 @@ static model_access_modes_t modes_of(const struct writer_check *check)
     if (check->volume->kind != MODEL_VOLUME_CLAIM)
         return 0;
     if (check->new_claim != NULL)
-        return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
+        return string_equal(check->new_claim, check->volume->claim) ? check->new_modes : 0;
     const struct store_object *pvc =
         lookup_get(check->request->api->host.core, &model_kind_persistentvolumeclaim,
                    check->after.spec.namespace_name, check->volume->claim);
@@ -113,8 +114,8 @@ static model_access_modes_t modes_of(const struct writer_check *check)
 static void add_autoscaler(struct writer *writer,
                            const struct kube_horizontal_pod_autoscaler_spec *spec)
 {
-    if (strcmp(spec->scale_target_ref->name, writer->spec.name) == 0 &&
-        strcmp(spec->scale_target_ref->kind, model_kind_info(writer->spec.kind)->name) == 0 &&
+    if (string_equal(spec->scale_target_ref->name, writer->spec.name) &&
+        string_equal(spec->scale_target_ref->kind, model_kind_info(writer->spec.kind)->name) &&
         spec->max_replicas > writer->pods_max)
         writer->pods_max = spec->max_replicas;
 }
@@ -193,13 +194,13 @@ static bool are_in_one_project(const struct model_workload *a, const struct mode
 {
     const char *first = model_pairs_get(&a->labels, MODEL_LABEL_COMPOSE_PROJECT);
     const char *second = model_pairs_get(&b->labels, MODEL_LABEL_COMPOSE_PROJECT);
-    return first != NULL && second != NULL && strcmp(first, second) == 0;
+    return first != NULL && second != NULL && string_equal(first, second);
 }
 
 static bool are_second_instances(const struct writer *a, const struct writer *b, const char *claim)
 {
     return a->pods_max > 0 && b->pods_max > 0 &&
-           (a->spec.kind != b->spec.kind || strcmp(a->spec.name, b->spec.name) != 0) &&
+           (a->spec.kind != b->spec.kind || !string_equal(a->spec.name, b->spec.name)) &&
            pods_run_second_instance(&a->pod, &b->pod, claim,
                                     are_in_one_project(&a->spec, &b->spec));
 }

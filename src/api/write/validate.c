@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "field_validation.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -62,10 +63,10 @@ bool write_matches_url(const struct write *write, const json_t *json)
     const struct resource_path *path = &write->path;
     const char *kind = field_text(json, "kind"), *name = field_text(json, "metadata.name");
     const char *namespace_name = field_text(json, "metadata.namespace");
-    if ((kind[0] == '\0' || strcmp(kind, path->kind->name) == 0) &&
+    if ((kind[0] == '\0' || string_equal(kind, path->kind->name)) &&
         (!path->kind->namespaced || path->namespace_name[0] == '\0' || namespace_name[0] == '\0' ||
-         strcmp(namespace_name, path->namespace_name) == 0) &&
-        (path->name == NULL || strcmp(name, path->name) == 0))
+         string_equal(namespace_name, path->namespace_name)) &&
+        (path->name == NULL || string_equal(name, path->name)))
         return true;
     respond_failure(write->request, 400, "BadRequest", NULL,
                     "the body contains %.80s %.80s/%.260s, which does not match the URL", kind,
@@ -75,7 +76,7 @@ bool write_matches_url(const struct write *write, const json_t *json)
 
 bool write_is_resize(const struct api_request *request)
 {
-    return strcmp(request->url.subresource, "resize") == 0;
+    return string_equal(request->url.subresource, "resize");
 }
 
 /* A standalone Pod with a new image is placed again, with the sizes in its spec. Its node has no
@@ -137,7 +138,7 @@ static bool load(struct api_request *request, const struct resource_path *path, 
     const char *namespace_name = path->namespace_name[0] != '\0' ? path->namespace_name : NULL;
     /* Undo the conversion of `body_document`. Loading repeats it. */
     if (version != NULL && version->group != NULL &&
-        strcmp(field_text(json, "apiVersion"), path->kind->api_version) == 0)
+        string_equal(field_text(json, "apiVersion"), path->kind->api_version))
         version->from_current(json);
     bool loaded =
         (path->kind->is_custom

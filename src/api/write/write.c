@@ -1,6 +1,7 @@
 /* Create, replace and patch: turns the request into the document that enters the pipeline. */
 #include <string.h>
 
+#include "base/text.h"
 #include "custom/conversion.h"
 #include "kinds/autoscalers.h"
 #include "kinds/implicit.h"
@@ -34,7 +35,7 @@ static bool parse_schema_validation(struct api_request *request)
     const char *value = request_query(request, "schemaValidation");
     if (value == NULL)
         return true;
-    if (strcmp(value, "Ignore") != 0)
+    if (!string_equal(value, "Ignore"))
         respond_bad_option(request, "schemaValidation", "FieldValueNotSupported", "must be Ignore");
     else if (!access_is_owner(&request->user))
         respond_failure(request, 403, "Forbidden", NULL,
@@ -52,7 +53,7 @@ bool write_skips_schema(const struct api_request *request)
 bool write_parse_options(struct api_request *request, struct core_request *core_request)
 {
     const char *dry_run = request_query(request, "dryRun");
-    if (dry_run != NULL && dry_run[0] != '\0' && strcmp(dry_run, "All") != 0) {
+    if (dry_run != NULL && dry_run[0] != '\0' && !string_equal(dry_run, "All")) {
         respond_bad_option(request, "dryRun", "FieldValueNotSupported", "must be All");
         return false;
     }
@@ -104,7 +105,7 @@ static bool has_own_kind(struct api_request *request, const struct model_kind_in
 {
     const char *given = field_text(json, "kind");
     buf_auto_t problem = BUF_INIT;
-    if (!kind->is_custom || given[0] == '\0' || strcmp(given, kind->name) == 0)
+    if (!kind->is_custom || given[0] == '\0' || string_equal(given, kind->name))
         return true;
     buf_printf(&problem, "must be %s", kind->name);
     respond_invalid_field(request, given, field_text(json, "metadata.name"), "kind",

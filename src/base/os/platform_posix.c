@@ -92,7 +92,7 @@ int directory_open_below(int dir_fd, const char *path, bool is_readable)
         const size_t length = strcspn(path, "/");
         const fd_auto_t parent_fd = fd;
         TEXT_FORMAT(name, "%.*s", (int)length, path);
-        if (length >= sizeof(name) || strcmp(name, "..") == 0) {
+        if (length >= sizeof(name) || string_equal(name, "..")) {
             errno = length >= sizeof(name) ? ENAMETOOLONG : EXDEV;
             return -1;
         }

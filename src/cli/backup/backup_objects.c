@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "arguments.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -35,9 +35,9 @@ static bool is_in_scope(const struct selection *selection, const struct model_ke
     if (selection->namespace_name == NULL)
         return true;
     if (key->namespace_name[0] != '\0')
-        return strcmp(key->namespace_name, selection->namespace_name) == 0;
+        return string_equal(key->namespace_name, selection->namespace_name);
     return selection->resources.count > 0 || (model_kind_info(key->kind)->defines_namespace &&
-                                              strcmp(key->name, selection->namespace_name) == 0);
+                                              string_equal(key->name, selection->namespace_name));
 }
 
 static bool matches(struct selection *selection, struct backup_object *object)
@@ -49,8 +49,8 @@ static bool matches(struct selection *selection, struct backup_object *object)
         const struct resource *resource = &selection->resources.items[i];
         if (resource->kind->kind != object->key.kind ||
             (resource->kind->is_custom &&
-             strcmp(resource->kind->key_type, object->key.type) != 0) ||
-            (resource->name != NULL && strcmp(resource->name, object->key.name) != 0))
+             !string_equal(resource->kind->key_type, object->key.type)) ||
+            (resource->name != NULL && !string_equal(resource->name, object->key.name)))
             continue;
         matched = selection->found[i] = true;
         object->is_named = object->is_named || resource->name != NULL;
@@ -178,7 +178,7 @@ static void attach_volume_name(const struct selection *selection, struct backup_
         spec = json_object_get(selection->bindings, key);
     model_binding_volume_name(object->uid, own);
     if (spec != NULL &&
-        (field_true(spec, "external") || strcmp(field_text(spec, "volume"), own) != 0))
+        (field_true(spec, "external") || !string_equal(field_text(spec, "volume"), own)))
         json_object_set(json_object_get(object->json, "spec"), "volumeName",
                         json_object_get(spec, "volume"));
 }
@@ -353,6 +353,6 @@ int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,
     for (size_t i = 0; i < objects->count; i++)
         if (!objects->items[i].is_implied)
             json_array_append(json_object_get(list, "items"), objects->items[i].json);
-    int result = output_document(cli, list, strcmp(format, "yaml") == 0, &error);
+    int result = output_document(cli, list, string_equal(format, "yaml"), &error);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -158,7 +158,7 @@ int offsite_operate(const struct offsite *offsite, const char *name, const char 
 int offsite_find_volume(const struct offsite *offsite, const char *operand, const char *id,
                         json_t **ret_backup, struct error *error)
 {
-    const bool is_latest = strcmp(id, "latest") == 0;
+    const bool is_latest = string_equal(id, "latest");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *backups = NULL;
     *ret_backup = NULL;

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup.h"
@@ -304,7 +305,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
             offsite_operate(&offsite, "list", NULL,
                             json_pack("{s:s*}", "claim", of_volume ? key : NULL), &backups, &error);
     if (result == 0 && format != NULL)
-        result = output_document(cli, backups, strcmp(format, "yaml") == 0, &error);
+        result = output_document(cli, backups, string_equal(format, "yaml"), &error);
     else if (result == 0)
         print_backups(cli, backups);
     offsite_close(&offsite);

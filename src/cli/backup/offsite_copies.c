@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_copy.h"
@@ -12,8 +13,8 @@
 static bool is_being_reclaimed(const json_t *volume)
 {
     const char *state = field_text(volume, "state");
-    return strcmp(field_text(volume, "reclaimPolicy"), "Delete") == 0 &&
-           strcmp(state, "Orphaned") != 0 && strcmp(state, "Recovering") != 0;
+    return string_equal(field_text(volume, "reclaimPolicy"), "Delete") &&
+           !string_equal(state, "Orphaned") && !string_equal(state, "Recovering");
 }
 
 /* Only the name of the PVC connects the two, so the user must choose such a copy. */

@@ -1,6 +1,6 @@
 /* shoal restore: restores selected objects from a backup into the running cluster. */
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "offsite.h"
 
 static const struct cli_option options[] = {

@@ -1,8 +1,8 @@
 /* Restores the entries of an off-site backup (model/object/backup_entry.h). */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
@@ -53,7 +53,7 @@ static void restore_each_entry(struct entries *entries, const json_t *lines, con
     JSON_ARRAY_FOREACH (entry, lines) {
         struct error error = ERROR_INIT;
         buf_auto_t result = BUF_INIT, line = BUF_INIT, plain = BUF_INIT;
-        if (strcmp(field_text(entry, "type"), type) != 0)
+        if (!string_equal(field_text(entry, "type"), type))
             continue;
         if (restore(entries, entry, &result, &error) < 0) {
             buf_clear(&result);
@@ -109,7 +109,7 @@ static int restore_node_entry(struct entries *entries, const json_t *entry, stru
                      &node, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
         return -1;
-    if (node == NULL || strcmp(field_condition(node, "Ready"), "False") == 0)
+    if (node == NULL || string_equal(field_condition(node, "Ready"), "False"))
         return defer_node(entries, entry, result, error);
     bool has_changed =
         model_entry_merge_node(node, saved, entries_flag(entries, "overwrite"), &kept);
@@ -163,7 +163,7 @@ static int restore_receiver(struct entries *entries, const json_t *entry, struct
     if (field_true(entry, "sealed"))
         return error_set(error, ERROR_UNAVAILABLE,
                          "it could not be decrypted when it was backed up; add it yourself");
-    if (strcmp(field_text(newest, "data.url"), field_text(entry, "value.data.url")) != 0)
+    if (!string_equal(field_text(newest, "data.url"), field_text(entry, "value.data.url")))
         return error_set(error, ERROR_CONFLICT,
                          "a later backup does not have the same URL; add it yourself");
     return post_entry(entries, "/shoal/v1/alerts/", entry, result, error);
@@ -179,7 +179,7 @@ static int restore_record(struct entries *entries, const json_t *entry, struct b
 
 static bool is_provider_settings(const json_t *entry)
 {
-    return strcmp(field_text(entry, "name"), "oidc") == 0;
+    return string_equal(field_text(entry, "name"), "oidc");
 }
 
 static int restore_revocation(struct entries *entries, const json_t *entry, struct buf *result,
@@ -225,13 +225,13 @@ static int restore_credential(struct entries *entries, const json_t *entry, stru
         return 0;
     }
     if (backup_objects_lack_policy(entries->objects, field_text(saved, "namespace"),
-                                   strcmp(field_text(saved, "role"), "admin") == 0))
+                                   string_equal(field_text(saved, "role"), "admin")))
         return error_set(error, ERROR_CONFLICT,
                          "the objects that limit its user failed or were skipped; fix that, and "
                          "run this again");
     if (post_entry(entries, "/shoal/v1/access/", entry, result, error) < 0)
         return -1;
-    entries->restored_credentials_count += strcmp(buf_text(result), "restored") == 0;
+    entries->restored_credentials_count += string_equal(buf_text(result), "restored");
     return 0;
 }
 
@@ -255,7 +255,7 @@ void entries_restore_access(const struct offsite *offsite, const json_t *lines,
 {
     struct entries entries = {
         .offsite = offsite, .backup = json_array_get(lines, 0), .objects = objects};
-    const bool needs_newest = strcmp(cli_value(offsite->arguments, "backup"), "latest") != 0;
+    const bool needs_newest = !string_equal(cli_value(offsite->arguments, "backup"), "latest");
     json_auto_t *newest = needs_newest ? read_newest(&entries) : NULL;
     entries.newest = needs_newest ? newest : lines;
     /* Records and revocations are never deleted, so the newest backup has them all. */

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
@@ -17,8 +18,8 @@ static bool claim_exists(const struct restore *restore, const char *namespace_na
     json_auto_t *claim = NULL;
     for (size_t i = 0; i < restore->objects->count && restore->dry_run; i++) {
         const struct backup_object *object = &restore->objects->items[i];
-        if (object->has_data && !object->is_handled && strcmp(object->key.name, name) == 0 &&
-            strcmp(object->key.namespace_name, namespace_name) == 0)
+        if (object->has_data && !object->is_handled && string_equal(object->key.name, name) &&
+            string_equal(object->key.namespace_name, namespace_name))
             return true;
     }
     return resource_get(restore->client, &model_kind_persistentvolumeclaim, namespace_name, name,
@@ -128,7 +129,8 @@ static const char *why_skip(const struct restore *restore, const struct backup_o
     if (lacks_webhook_pods(restore, object))
         return "the namespace of its Service is incomplete, so it could block the next attempt";
     if (kind->runs_to_completion ||
-        (kind->standalone && strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
+        (kind->standalone &&
+         !string_equal(field_text(object->json, "spec.restartPolicy"), "Always")))
         return "it would run again; name it to restore it";
     if (records_writer[kind->kind])
         return "it would name you as its requester; name it to restore it";
@@ -180,7 +182,7 @@ static int replace(const struct restore *restore, struct backup_object *object, 
     bool changed = true;
     bool dry_run = restore->dry_run || !restore->overwrite;
     if (field_at(current, "metadata.deletionTimestamp") != NULL ||
-        strcmp(field_text(current, "status.phase"), "Terminating") == 0)
+        string_equal(field_text(current, "status.phase"), "Terminating"))
         return error_set(error, ERROR_CONFLICT,
                          "the object is being deleted; try again when it is gone");
     /* An earlier run may have stopped before the owners existed. */
@@ -230,7 +232,7 @@ static bool would_restore_definition(const struct restore *restore, const json_t
     for (size_t i = 0; i < restore->objects->count && restore->dry_run; i++) {
         const struct model_key *key = &restore->objects->items[i].key;
         if (model_kind_info(key->kind)->defines_resource &&
-            strcmp(key->name, field_text(json, "shoal.definition")) == 0)
+            string_equal(key->name, field_text(json, "shoal.definition")))
             return true;
     }
     return false;
@@ -254,7 +256,7 @@ static void unbind_external(json_t *json, const json_t *current)
     json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_RELEASED);
     json_object_del(field_at(json, "spec.claimRef"), "uid");
     json_object_del(field_at(json, "spec.claimRef"), "resourceVersion");
-    if (strcmp(field_text(current, "status.phase"), "Bound") == 0)
+    if (string_equal(field_text(current, "status.phase"), "Bound"))
         json_object_set(field_at(json, "spec"), "claimRef", field_at(current, "spec.claimRef"));
 }
 
@@ -370,7 +372,7 @@ bool backup_objects_lack_policy(const struct backup_objects *objects, const char
         if (object->is_skipped &&
             (restore_stage_of(object) == STAGE_ADMISSION ||
              (limits_users[object->key.kind] &&
-              (is_anywhere || strcmp(scope_of(object), namespace_name) == 0))))
+              (is_anywhere || string_equal(scope_of(object), namespace_name)))))
             return true;
     }
     return is_anywhere ? json_object_size(objects->failures) > 0

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
@@ -37,7 +37,7 @@ static bool adapt_volume(json_t *object, const json_t *volume)
 /* The cluster issues a new token, because the old one is bound to its account's UID. */
 static bool adapt_secret(json_t *object, const json_t *volume)
 {
-    if (strcmp(field_text(object, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0)
+    if (string_equal(field_text(object, "type"), BACKUP_TOKEN_SECRET_TYPE))
         json_object_del(object, "data");
     return true;
 }
@@ -159,9 +159,9 @@ static void localize_images(const json_t *lines, const json_t *object)
 static const char *find_node_for(const json_t *nodes, const char *architecture)
 {
     JSON_ARRAY_FOREACH (node, nodes) {
-        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0 &&
+        if (string_equal(field_text(node, "status.shoal.state"), "alive") &&
             (architecture[0] == '\0' ||
-             strcmp(field_text(node, "status.nodeInfo.architecture"), architecture) == 0))
+             string_equal(field_text(node, "status.nodeInfo.architecture"), architecture)))
             return field_text(node, "metadata.name");
     }
     return NULL;
@@ -341,7 +341,7 @@ int offsite_restore(struct cli *cli, const struct cli_arguments *arguments)
     bool has_read = offsite_open(cli, arguments, &offsite, &error) == 0 &&
                     offsite_operate(&offsite, "objects", NULL, json_pack("{s:s}", "backup", id),
                                     &lines, &error) == 0;
-    int code = has_read ? restore_lines(&offsite, lines, strcmp(id, "latest") == 0)
+    int code = has_read ? restore_lines(&offsite, lines, string_equal(id, "latest"))
                         : cli_fail(cli, &error);
     offsite_close(&offsite);
     return code;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/integer.h"
+#include "base/text.h"
 #include "model/admission/request.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
@@ -20,14 +21,15 @@ enum restore_stage restore_stage_of(const struct backup_object *object)
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     if (kind->defines_namespace)
         return STAGE_NAMESPACES;
-    if (strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0)
+    if (string_equal(kind->group, MODEL_ADMISSION_GROUP))
         return STAGE_ADMISSION;
     if (kind->is_custom)
         return STAGE_CUSTOM;
     if (kind->pod_keys != NULL || kind->jobs != NULL)
         return has_owners(object) ? STAGE_DEPENDENTS : STAGE_WORKLOADS;
     /* A token needs its ServiceAccount, and an autoscaler may be rejected before its target. */
-    if (strcmp(field_text(object->json, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0 || kind->autoscales)
+    if (string_equal(field_text(object->json, "type"), BACKUP_TOKEN_SECRET_TYPE) ||
+        kind->autoscales)
         return STAGE_DEPENDENTS;
     return STAGE_SETTINGS;
 }
@@ -41,7 +43,7 @@ static bool uses_secrets(const json_t *ingress)
 /* Such a Service could be given the floating address that another one is about to ask for. */
 static bool lacks_address(const json_t *service)
 {
-    return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0 &&
+    return string_equal(field_text(service, "spec.type"), "LoadBalancer") &&
            model_service_floating_annotation(service)[0] == '\0';
 }
 

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
@@ -223,10 +224,10 @@ static int score_of(const struct volume_restore *restore, const struct backup_ob
                     const json_t *disk)
 {
     const char *old = field_text(pvc->volume, "node"), *node = field_text(disk, "node");
-    int score = SCORE_UNUSED + (strcmp(old, node) == 0 ? SCORE_SAME_NAME : 0);
+    int score = SCORE_UNUSED + (string_equal(old, node) ? SCORE_SAME_NAME : 0);
     JSON_OBJECT_FOREACH (key, value, restore->placed) {
-        if (strcmp(json_text(value), node) == 0)
-            score = (score & ~SCORE_UNUSED) | (strcmp(key, old) == 0 ? SCORE_SUCCESSOR : 0);
+        if (string_equal(json_text(value), node))
+            score = (score & ~SCORE_UNUSED) | (string_equal(key, old) ? SCORE_SUCCESSOR : 0);
     }
     if (field_number(disk, "availableBytes", 0) > field_number(pvc->snapshot, "sizeBytes", 0))
         score += SCORE_HAS_SPACE;

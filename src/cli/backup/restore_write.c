@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_list.h"
+#include "base/text.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/admission/grants.h"
@@ -28,7 +29,7 @@ static const json_t *served_versions(const struct restore *restore, const char *
                        &error);
     served = error.code == ERROR_NOT_FOUND ? json_null() : json_array();
     const json_t *versions = field_at(definition, "spec.versions");
-    bool converts = strcmp(field_text(definition, "spec.conversion.strategy"), "Webhook") == 0;
+    bool converts = string_equal(field_text(definition, "spec.conversion.strategy"), "Webhook");
     for (size_t i = 0; i < json_array_size(versions) && !converts; i++) {
         const json_t *version = json_array_get(versions, i);
         if (field_true(version, "served"))
@@ -72,7 +73,7 @@ static int send_once(const struct restore *restore, const struct client_request 
         return -1;
     int result = client_response_check(&response, error);
     *ret_status = (unsigned)response.status;
-    *ret_changed = strcmp(response.result, "unchanged") != 0;
+    *ret_changed = !string_equal(response.result, "unchanged");
     for (size_t i = 0; i < response.warnings_count && warns; i++)
         output_warning(restore->cli, response.warnings[i]);
     client_response_fini(&response);
@@ -154,7 +155,7 @@ static int keep_builtin_class(const struct restore *restore, const struct backup
         return -1;
     *error = ERROR_INIT;
     const char *name = field_text(created, "spec.storageClassName");
-    if (has_failed || (name[0] != '\0' && strcmp(name, MODEL_CLASS_BUILTIN) != 0))
+    if (has_failed || (name[0] != '\0' && !string_equal(name, MODEL_CLASS_BUILTIN)))
         json_object_set_new(json_object_get(json, "spec"), "storageClassName",
                             json_string(MODEL_CLASS_BUILTIN));
     return 0;

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
@@ -268,7 +268,7 @@ static bool is_same_run(const json_t *a, const json_t *b)
 static bool keeps_running(const json_t *pod)
 {
     return field_at(pod, "metadata.deletionTimestamp") == NULL &&
-           strcmp(field_text(pod, "spec.restartPolicy"), "Always") == 0;
+           string_equal(field_text(pod, "spec.restartPolicy"), "Always");
 }
 
 static bool is_ready_again(const struct replacement *replacement, const json_t *pod)
@@ -277,7 +277,7 @@ static bool is_ready_again(const struct replacement *replacement, const json_t *
     JSON_ARRAY_FOREACH (item, replacement->pods)
         if (is_same_run(item, pod))
             return false;
-    return keeps_running(pod) && strcmp(field_text(ready, "status"), "True") == 0;
+    return keeps_running(pod) && string_equal(field_text(ready, "status"), "True");
 }
 
 static int await_pods(const struct replacement *replacement, struct error *error)
@@ -325,7 +325,7 @@ static void print_outcome(const struct replacement *replacement)
     if (replacement->backup != NULL)
         buf_printf(&text, " from backup %.8s of %s", field_text(replacement->backup, "id"),
                    field_text(replacement->backup, "time"));
-    if (strcmp(old_node, replacement->node) == 0)
+    if (string_equal(old_node, replacement->node))
         buf_printf(&text, "; its previous data stays in the trash for a day, as %s",
                    field_text(replacement->temporary, "spec.volumeName"));
     else if (old_node[0] != '\0')

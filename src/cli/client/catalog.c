@@ -7,6 +7,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
@@ -89,7 +90,7 @@ static int load_version(struct cli *cli, struct client *client, const char *api_
             parent = json_list_has(json_object_get(resource, "verbs"), "list")
                          ? add(cli, api_version, json_incref(resource))
                          : NULL;
-        else if (parent != NULL && strcmp(subresource, "/scale") == 0)
+        else if (parent != NULL && string_equal(subresource, "/scale"))
             parent->scalable = true;
     }
     return result;
@@ -129,7 +130,7 @@ void catalog_add_definition(struct cli *cli, const json_t *definition)
                             "shortNames", json_object_get(names, "shortNames"), "singularName",
                             field_text(names, "singular"), "kind", field_text(names, "kind"),
                             "namespaced",
-                            strcmp(field_text(definition, "spec.scope"), "Namespaced") == 0));
+                            string_equal(field_text(definition, "spec.scope"), "Namespaced")));
     }
 }
 
@@ -164,11 +165,11 @@ static bool has_name(const struct entry *entry, const char *typed, size_t length
 /* Accepts "", ".GROUP" and ".VERSION.GROUP". */
 static bool has_qualifier(const struct model_kind_info *info, const char *rest)
 {
-    if (rest[0] == '\0' || strcmp(rest + 1, info->group) == 0)
+    if (rest[0] == '\0' || string_equal(rest + 1, info->group))
         return true;
     const size_t length = strcspn(++rest, ".");
     return is_word(rest, length, info->version) && rest[length] == '.' &&
-           strcmp(rest + length + 1, info->group) == 0;
+           string_equal(rest + length + 1, info->group);
 }
 
 static const struct entry *first_of(const struct cli *cli)
@@ -189,8 +190,8 @@ const struct model_kind_info *catalog_find_api(const struct cli *cli, const char
                                                const char *kind)
 {
     for (const struct entry *entry = first_of(cli); entry != NULL; entry = entry->next)
-        if (strcmp(entry->info.api_version, api_version) == 0 &&
-            strcmp(entry->info.name, kind) == 0)
+        if (string_equal(entry->info.api_version, api_version) &&
+            string_equal(entry->info.name, kind))
             return &entry->info;
     return NULL;
 }
@@ -207,7 +208,7 @@ const struct model_kind_info *catalog_next(const struct cli *cli,
     for (const struct entry *entry = first_of(cli); entry != NULL; entry = entry->next) {
         const struct entry *first = first_of(cli);
         while (has_passed && first != entry &&
-               (strcmp(first->key_type, entry->key_type) != 0 || !has_verb(first, verb)))
+               (!string_equal(first->key_type, entry->key_type) || !has_verb(first, verb)))
             first = first->next;
         if (has_passed && first == entry && has_verb(entry, verb))
             return &entry->info;

@@ -372,7 +372,7 @@ static bool should_repeat(struct client *client, const struct client_request *re
                           bool was_reused, const struct error *error)
 {
     if (!client->failed || client->interrupted || client->received ||
-        strcmp(request->method, "GET") != 0)
+        !string_equal(request->method, "GET"))
         return false;
     return (was_reused && error->code != ERROR_TIMEOUT) || fail_over(client);
 }
@@ -381,7 +381,7 @@ static int request_once(struct client *client, const struct client_request *requ
                         struct client_response *ret_response, struct error *error)
 {
     if (client_now_ms(client) - client->idle_since_ms >= WRITE_REUSE_MS_MAX &&
-        strcmp(request->method, "GET") != 0)
+        !string_equal(request->method, "GET"))
         drop_stream(client);
     bool was_reused = client->stream != NULL;
     if (exchange(client, request, error) < 0 &&
@@ -428,8 +428,8 @@ int client_request(struct client *client, const struct client_request *given,
         model_json_write(request.json, &text);
         request.body = bytes_of_buf(&text);
     }
-    client->asks =
-        client->on_harm != NULL && request.body_next == NULL && strcmp(request.method, "GET") != 0;
+    client->asks = client->on_harm != NULL && request.body_next == NULL &&
+                   !string_equal(request.method, "GET");
     if (request_with_retries(client, &request, ret_response, error) < 0)
         return -1;
     if (!client->asks || ret_response->status != MODEL_CONFIRM_STATUS)
@@ -476,7 +476,7 @@ static enum error_code code_of(int status, const char *reason)
         {502, ERROR_UNAVAILABLE}, {503, ERROR_UNAVAILABLE}, {504, ERROR_TIMEOUT},
         {507, ERROR_NO_SPACE},
     };
-    if (status == 409 && strcmp(reason, "AlreadyExists") == 0)
+    if (status == 409 && string_equal(reason, "AlreadyExists"))
         return ERROR_EXISTS;
     for (size_t i = 0; i < ARRAY_LENGTH(table); i++)
         if (table[i].status == status)

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
@@ -43,7 +43,7 @@ int kubeconfig_parse(const struct buf *text, json_t **ret_config, struct error *
                          : json_pack("{s:s, s:s}", "apiVersion", "v1", "kind", "Config");
     const char *kind = field_text(config, "kind");
     bool is_valid = documents.count <= 1 && json_is_object(config) &&
-                    (kind[0] == '\0' || strcmp(kind, "Config") == 0);
+                    (kind[0] == '\0' || string_equal(kind, "Config"));
     model_documents_fini(&documents);
     for (size_t i = 0; is_valid && i < LISTS_COUNT; i++) {
         const json_t *list = json_object_get(config, lists[i]);
@@ -162,7 +162,7 @@ static void decode_authority(const json_t *cluster, struct buf *der)
         for (text += strlen(PEM_BEGIN); *text != '\0' && *text != '-'; text++)
             if (*text != '\n')
                 buf_append_byte(&body, (uint8_t)*text);
-        if (strcmp(text, PEM_END) == 0 && base64_is_valid(buf_text(&body)))
+        if (string_equal(text, PEM_END) && base64_is_valid(buf_text(&body)))
             base64_decode(buf_text(&body), der);
     }
 }
@@ -181,7 +181,7 @@ static struct bytes find_signed_part(const struct buf *der)
 static bool has_same_authority(const json_t *a, const json_t *b)
 {
     buf_auto_t a_der = BUF_INIT, b_der = BUF_INIT;
-    if (strcmp(field_text(a, CA_DATA), field_text(b, CA_DATA)) == 0)
+    if (string_equal(field_text(a, CA_DATA), field_text(b, CA_DATA)))
         return optional_text(a, CA_DATA) != NULL;
     decode_authority(a, &a_der);
     decode_authority(b, &b_der);
@@ -193,7 +193,7 @@ static bool has_same_authority(const json_t *a, const json_t *b)
 static void add_url(struct cli_server *server, const char *url)
 {
     for (size_t i = 0; i < server->urls_count; i++)
-        if (strcmp(server->urls[i], url) == 0)
+        if (string_equal(server->urls[i], url))
             return;
     if (server->urls_count < CLI_SERVER_URLS_MAX)
         server->urls[server->urls_count++] = url;
@@ -214,7 +214,7 @@ static int select_cluster(const json_t *config, const json_t *cluster, const cha
         const json_t *other =
             find(config, "clusters", field_text(entry, "context.cluster"), "cluster");
         const char *url = field_text(other, "server");
-        if (!server->skip_verify && strcmp(field_text(entry, "context.user"), user) == 0 &&
+        if (!server->skip_verify && string_equal(field_text(entry, "context.user"), user) &&
             has_same_authority(cluster, other) && string_has_prefix(url, "https://"))
             add_url(server, url);
     }
@@ -234,7 +234,7 @@ static bool is_node(const json_t *config, const char *name)
     JSON_ARRAY_FOREACH (cluster, json_object_get(config, "clusters"))
         if (is_named_below(cluster, name))
             return false;
-    return strcmp(name, KUBECONFIG_SHARED_CONTEXT) != 0;
+    return !string_equal(name, KUBECONFIG_SHARED_CONTEXT);
 }
 
 int kubeconfig_select(const json_t *config, const char *name,
@@ -272,7 +272,7 @@ static void remove_entry(json_t *config, const char *list, const char *name)
 {
     json_t *entries = json_object_get(config, list);
     for (size_t i = json_array_size(entries); i-- > 0;)
-        if (strcmp(field_text(json_array_get(entries, i), "name"), name) == 0)
+        if (string_equal(field_text(json_array_get(entries, i), "name"), name))
             json_array_remove(entries, i);
 }
 
@@ -280,8 +280,8 @@ static void remove_entry(json_t *config, const char *list, const char *name)
  * the name does not prove that. */
 static bool is_node_context(const json_t *entry, const char *name)
 {
-    return is_named_below(entry, name) && strcmp(field_text(entry, "context.user"), name) == 0 &&
-           strcmp(field_text(entry, "context.cluster"), field_text(entry, "name")) == 0;
+    return is_named_below(entry, name) && string_equal(field_text(entry, "context.user"), name) &&
+           string_equal(field_text(entry, "context.cluster"), field_text(entry, "name"));
 }
 
 /* Removes what an earlier merge added. */
@@ -381,7 +381,7 @@ static int check_replacement(const json_t *config, const char *name, const json_
                              bool replace, bool *ret_is_same_cluster, struct error *error)
 {
     const char *id = recorded_id(find(config, "clusters", name, "cluster"));
-    const bool has_same_id = id[0] != '\0' && strcmp(id, recorded_id(cluster)) == 0;
+    const bool has_same_id = id[0] != '\0' && string_equal(id, recorded_id(cluster));
     const bool is_new = is_taken(config, name, cluster);
     if (is_new && !replace && has_same_id)
         return error_set(error, ERROR_CONFLICT,
@@ -426,7 +426,7 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
         kubeconfig_set_ssh_hosts(config, name, hosts);
     JSON_ARRAY_FOREACH (entry, json_object_get(added, "clusters")) {
         const json_t *node = json_object_get(entry, "cluster");
-        if (strcmp(field_text(entry, "name"), KUBECONFIG_SHARED_CONTEXT) != 0 &&
+        if (!string_equal(field_text(entry, "name"), KUBECONFIG_SHARED_CONTEXT) &&
             has_same_authority(cluster, node))
             add_context(config, json_sprintf("%s/%s", name, field_text(entry, "name")), node, name,
                         namespace_name);
@@ -444,7 +444,7 @@ int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *
                                struct error *error)
 {
     const char *current = field_text(config, "current-context");
-    if (strcmp(field_text(find(config, "contexts", current, "context"), "user"), name) == 0) {
+    if (string_equal(field_text(find(config, "contexts", current, "context"), "user"), name)) {
         const json_t *cluster = find(config, "clusters", name, "cluster");
         current = field_text(find(cluster, "extensions", UNDO_EXTENSION, "extension"), "context");
     }

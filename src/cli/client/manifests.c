@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -26,7 +27,7 @@ static bool is_manifest_name(const char *name)
     static const char *const ends[] = {".yaml", ".yml", ".json"};
     size_t length = strlen(name);
     for (size_t i = 0; i < ARRAY_LENGTH(ends); i++)
-        if (length > strlen(ends[i]) && strcmp(name + length - strlen(ends[i]), ends[i]) == 0)
+        if (length > strlen(ends[i]) && string_equal(name + length - strlen(ends[i]), ends[i]))
             return name[0] != '.';
     return false;
 }
@@ -74,7 +75,7 @@ static int find_files(const struct cli_arguments *arguments, struct manifests *m
     for (size_t i = 0; i < cli_values_count(arguments, "filename"); i++) {
         const char *path = cli_value_at(arguments, "filename", i);
         struct stat info = {.st_mode = 0};
-        if (strcmp(path, "-") != 0 && stat(path, &info) < 0)
+        if (!string_equal(path, "-") && stat(path, &info) < 0)
             return error_set_errno(error, errno, "%s", path[0] != '\0' ? path : "''");
         bool directory = S_ISDIR(info.st_mode);
         if ((directory ? add_directory : add_file)(manifests, path, error) < 0)
@@ -143,7 +144,7 @@ static void note_warning(struct manifests *manifests, const struct model_issue *
 bool manifests_has_warning(const struct manifests *manifests, const char *warning)
 {
     for (size_t i = 0; i < manifests->warnings_count; i++)
-        if (strcmp(manifests->warnings[i], warning) == 0)
+        if (string_equal(manifests->warnings[i], warning))
             return true;
     return false;
 }
@@ -169,9 +170,9 @@ static const struct manifest_object *find(const struct manifests *manifests,
 {
     for (size_t i = 0; i < manifests->count; i++) {
         const struct model_key *other = &manifests->items[i].object.key;
-        if (other->kind == key->kind && strcmp(other->type, key->type) == 0 &&
-            strcmp(other->name, key->name) == 0 &&
-            strcmp(other->namespace_name, key->namespace_name) == 0)
+        if (other->kind == key->kind && string_equal(other->type, key->type) &&
+            string_equal(other->name, key->name) &&
+            string_equal(other->namespace_name, key->namespace_name))
             return &manifests->items[i];
     }
     return NULL;
@@ -190,7 +191,7 @@ static int check_object(const struct manifests *manifests, const struct model_ob
     if (other != NULL)
         result = error_set(error, ERROR_EXISTS, "%s is also in %s", buf_text(&title), other->file);
     else if (namespace_wanted != NULL && object->key.namespace_name[0] != '\0' &&
-             strcmp(namespace_wanted, object->key.namespace_name) != 0)
+             !string_equal(namespace_wanted, object->key.namespace_name))
         result = error_set(
             error, ERROR_INVALID,
             "metadata.namespace: %s is in namespace %s, which does not match --namespace %s",
@@ -206,7 +207,7 @@ static bool take_objects(struct cli *cli, struct manifests *manifests,
                          struct model_objects *objects, const char *file,
                          const char *namespace_wanted)
 {
-    const char *name = strcmp(file, "-") == 0 ? "stdin" : file;
+    const char *name = string_equal(file, "-") ? "stdin" : file;
     bool good = true;
     for (size_t i = 0; i < objects->count; i++) {
         struct error error = ERROR_INIT;
@@ -233,7 +234,7 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     buf_auto_t text = BUF_INIT;
     struct model_objects objects;
     struct model_issues issues;
-    bool standard = strcmp(file, "-") == 0;
+    bool standard = string_equal(file, "-");
     if ((standard ? read_stream(cli->io.in, "stdin", &text, &error)
                   : read_manifest(file, &text, &error)) < 0) {
         cli_fail(cli, &error);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "output/output.h"
 
 /* Returns true for an operand such as "a=b" or "a-". Object names cannot have these forms. */
@@ -39,7 +40,7 @@ static int patch_one(struct cli *cli, struct client *client, const struct client
     int result = client_response_check(&response, error);
     for (size_t i = 0; i < response.warnings_count; i++)
         output_warning(cli, response.warnings[i]);
-    bool same = strcmp(response.result, "unchanged") == 0;
+    bool same = string_equal(response.result, "unchanged");
     if (result == 0)
         fprintf(cli->io.out, "%s %s%s\n", title, done, same ? " (unchanged)" : "");
     client_response_fini(&response);

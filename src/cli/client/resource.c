@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
@@ -63,7 +64,7 @@ static const char *kinds_of_category(const char *category, char text[static MODE
     size_t used = 0;
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        if (kind->category != NULL && strcmp(kind->category, category) == 0)
+        if (kind->category != NULL && string_equal(kind->category, category))
             used += (size_t)snprintf(text + used, MODEL_KINDS_COUNT * 32 - used, "%s%s",
                                      used > 0 ? "," : "", kind->plural);
     }
@@ -96,7 +97,8 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
     char *rest = NULL;
     const char *typed = cli_operand(arguments, 0);
     char all[MODEL_KINDS_COUNT * 32] = "";
-    char *list = copy(resources, strcmp(typed, "all") == 0 ? kinds_of_category(typed, all) : typed);
+    char *list =
+        copy(resources, string_equal(typed, "all") ? kinds_of_category(typed, all) : typed);
     for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
         if (count == MODEL_KINDS_COUNT)
             return error_set(error, ERROR_INVALID, "too many kinds in '%.100s'", typed);

@@ -4,6 +4,7 @@
 #include "access.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/authors.h"
@@ -23,8 +24,8 @@ static const char *leftover_reason(const json_t *object, const char *user)
     const char *authors = json_text(
         json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_AUTHORS));
     JSON_ARRAY_FOREACH (subject, field_at(object, "subjects"))
-        if (strcmp(field_text(subject, "kind"), "User") == 0 &&
-            strcmp(field_text(subject, "name"), user) == 0)
+        if (string_equal(field_text(subject, "kind"), "User") &&
+            string_equal(field_text(subject, "name"), user))
             return "applies to any future user named";
     if (model_authors_have(authors, user))
         return "written by";
@@ -56,7 +57,7 @@ static int find_leftovers(struct client *client, const json_t *revocation, struc
     const char *name = user[0] != '\0' ? user : field_text(revocation, "name");
     const char *scope = user[0] != '\0' ? "" : field_text(revocation, "namespace");
     json_auto_t *users = json_pack("[s, O*]", name, field_at(revocation, "alias"));
-    if (strcmp(field_text(revocation, "name"), name) != 0)
+    if (!string_equal(field_text(revocation, "name"), name))
         json_array_append(users, field_at(revocation, "name"));
     json_array_extend(users, field_at(revocation, "ended"));
     JSON_ARRAY_FOREACH (credential, field_at(revocation, "remaining")) {
@@ -131,7 +132,7 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &listing);
     }
     table_print_or(&table, cli, cli->io.out, "No workload or binding names this user.");
-    if (strcmp(field_text(plan, "role"), "view") != 0)
+    if (!string_equal(field_text(plan, "role"), "view"))
         cli_print(cli, "The user may know the values of Secrets, and may hold tokens that a pod "
                        "has requested.\nChange those Secrets. Delete the service accounts that the "
                        "user could use, and create them again.");

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client/patch.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
@@ -38,7 +39,7 @@ static bool take_nodes(const struct cli_arguments *arguments, struct resources *
     *ret_nodes = (struct resources){.count = 0};
     for (size_t i = 0; i < cli_operands_count(arguments) && i < RESOURCES_MAX; i++) {
         const char *name = cli_operand(arguments, i);
-        if (strncmp(name, "node/", 5) == 0)
+        if (string_has_prefix(name, "node/"))
             name += 5;
         ret_nodes->items[ret_nodes->count++] =
             (struct resource){.kind = &model_kind_node, .name = name};
@@ -73,7 +74,7 @@ static bool is_evictable(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
     return field_find(field_at(pod, "metadata.ownerReferences"), "kind", "DaemonSet") == NULL &&
-           strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0;
+           !string_equal(phase, "Succeeded") && !string_equal(phase, "Failed");
 }
 
 /* Returns true if the pod has no controller to recreate it. */
@@ -90,7 +91,7 @@ static bool is_selected(const json_t *budgets, const json_t *pod)
         KUBE_LOCAL_TREE(pod_disruption_budget, typed, item);
         const struct model_budget budget = model_budget_of(typed->spec);
         selected =
-            strcmp(typed->metadata->namespace_name, field_text(pod, "metadata.namespace")) == 0 &&
+            string_equal(typed->metadata->namespace_name, field_text(pod, "metadata.namespace")) &&
             model_budget_selects(&budget, pod);
     }
     return selected;
@@ -117,7 +118,7 @@ static void print_progress(struct draining *draining, const json_t *pod, const c
     FILE *out = draining->drain->cli->io.out;
     const char *uid = field_text(pod, "metadata.uid");
     const char *before = json_string_value(json_object_get(draining->reported, uid));
-    if (before != NULL && strcmp(before, what) == 0)
+    if (before != NULL && string_equal(before, what))
         return;
     fprintf(out, "%s\n", what);
     (void)fflush(out);

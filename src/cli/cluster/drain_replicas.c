@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "drain.h"
 #include "model/encoding/json_field.h"
@@ -15,9 +16,9 @@ static bool claim_stays_mounted(const json_t *pods, const json_t *claim)
 {
     JSON_ARRAY_FOREACH (pod, pods) {
         const char *phase = field_text(pod, "status.phase");
-        if (strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0 &&
-            strcmp(field_text(pod, "metadata.namespace"),
-                   field_text(claim, "metadata.namespace")) == 0 &&
+        if (!string_equal(phase, "Succeeded") && !string_equal(phase, "Failed") &&
+            string_equal(field_text(pod, "metadata.namespace"),
+                         field_text(claim, "metadata.namespace")) &&
             field_find(field_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName",
                        field_text(claim, "metadata.name")) != NULL)
             return true;
@@ -66,7 +67,7 @@ static void describe_replica_waits(const struct drain *drain, const char *node,
     buf_clear(ret_wait);
     JSON_ARRAY_FOREACH (claim, claims) {
         const char *delay = find_replica_delay(claim);
-        if (strcmp(field_text(claim, "status.shoal.node"), node) != 0 ||
+        if (!string_equal(field_text(claim, "status.shoal.node"), node) ||
             field_number(claim, "status.shoal.replication.wanted", 0) <= 0 || delay == NULL)
             continue;
         const char *obstacle = find_replica_obstacle(pods, claim);

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -28,7 +29,7 @@ static void show_list(struct cli *cli, const json_t *ring)
         char age[TIMESTAMP_TEXT_BYTES_MAX];
         size_t confirmed = json_array_size(field_at(key, "confirmed"));
         size_t missing = json_array_size(field_at(key, "missing"));
-        bool seals = strcmp(field_text(key, "state"), "sealing") == 0;
+        bool seals = string_equal(field_text(key, "state"), "sealing");
         table_cell(&table, TONE_BOLD, "%lld", (long long)field_number(key, "id", 0));
         table_cell(&table, seals ? TONE_GOOD : TONE_NONE, "%s", field_text(key, "state"));
         table_cell(&table, TONE_NONE, "%s",

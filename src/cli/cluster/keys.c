@@ -126,7 +126,7 @@ static int remove_others(struct rotation *rotation, int64_t forced)
         return -1;
     JSON_ARRAY_FOREACH (key, field_at(ring, "keys")) {
         int64_t id = field_number(key, "id", 0);
-        if (strcmp(field_text(key, "state"), "opening") != 0)
+        if (!string_equal(field_text(key, "state"), "opening"))
             continue;
         struct error *error = rotation->error;
         if (retry_step(rotation, "remove", id, id == forced, NULL) == 0) {
@@ -427,7 +427,7 @@ static int revoke_key(struct rotation *rotation, int64_t id)
         if (field_number(key, "id", 0) == id)
             state = field_text(key, "state");
     }
-    bool found = state != NULL, seals = found && strcmp(state, "sealing") == 0;
+    bool found = state != NULL, seals = found && string_equal(state, "sealing");
     if (!found)
         return error_set(rotation->error, ERROR_NOT_FOUND,
                          "key %lld not found; see `shoal key list`", (long long)id);

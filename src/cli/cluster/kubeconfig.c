@@ -200,7 +200,7 @@ static int read_input(struct cli *cli, const char *file, json_t **ret_config, st
     buf_auto_t text = {.limit_bytes = KUBECONFIG_BYTES_MAX};
     char piece[4096];
     int result = 0;
-    if (strcmp(file, "-") != 0)
+    if (!string_equal(file, "-"))
         result = file_read(AT_FDCWD, file, 0, KUBECONFIG_BYTES_MAX, &text, error);
     else
         for (size_t size_bytes;

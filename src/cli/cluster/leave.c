@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "drain.h"
 #include "model/encoding/json_field.h"
@@ -70,7 +71,7 @@ static const json_t *find_self(const json_t *nodes)
         if (field_true(node, "status.shoal.self"))
             self = node;
         else
-            others_count += strcmp(field_condition(node, "Ready"), "True") == 0;
+            others_count += string_equal(field_condition(node, "Ready"), "True");
     }
     return others_count > 0 ? self : NULL;
 }

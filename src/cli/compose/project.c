@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "convert/convert.h"
 #include "load/load.h"
@@ -68,7 +69,7 @@ static json_t *escape_model(json_t *value)
                    : json_is_array(value) ? json_array()
                                           : NULL;
     JSON_OBJECT_FOREACH (key, item, value) {
-        if (strcmp(key, RESOURCE_VALUE) != 0)
+        if (!string_equal(key, RESOURCE_VALUE))
             put(copy, key, escape_model(item));
     }
     JSON_ARRAY_FOREACH (item, value)
@@ -88,7 +89,7 @@ static bool has_service_named(json_t *services, const char *workload_name)
     char name[NAME_BYTES_MAX];
     JSON_OBJECT_FOREACH (key, service, services) {
         convert_name(name, "%s", key);
-        if (strcmp(name, workload_name) == 0)
+        if (string_equal(name, workload_name))
             return true;
     }
     return false;

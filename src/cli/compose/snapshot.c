@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "model/kind.h"
 #include "source.h"
@@ -115,7 +116,7 @@ static bool restore_object(struct compose_project *project, json_t *entry, json_
     const struct model_kind_info *kind = snapshot_kind(object);
     const json_t *label =
         json_object_get(field_at(object, "metadata.labels"), COMPOSE_LABEL_PROJECT);
-    if (kind == NULL || strcmp(json_text(label), project->label) != 0 ||
+    if (kind == NULL || !string_equal(json_text(label), project->label) ||
         json_object_size(services) == SNAPSHOT_SERVICES_MAX)
         return false;
     push(project->objects, json_incref(object));

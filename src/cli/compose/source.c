@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "model/encoding/yaml_modern.h"
 #include "os/file.h"
@@ -216,7 +217,7 @@ bool source_read(struct compose_source *source, const char *name, const struct m
     struct error error = ERROR_INIT;
     if (!source_charge(source, 0))
         return false;
-    int result = strcmp(name, "-") == 0
+    int result = string_equal(name, "-")
                      ? read_stream(source->in, text, &error)
                      : file_read(AT_FDCWD, name, 0, SOURCE_FILE_BYTES_MAX, text, &error);
     if (result == 0 && utf8_valid_bytes(bytes_of_buf(text)) != text->size_bytes)
@@ -242,7 +243,7 @@ const struct source_file *source_parse(struct compose_source *source, const char
     struct error error = ERROR_INIT;
     struct source_file file = {.name = NULL};
     for (size_t i = 0; i < source->files_count; i++)
-        if (strcmp(source->files[i]->name, short_name(source, name)) == 0)
+        if (string_equal(source->files[i]->name, short_name(source, name)))
             return source->files[i];
     if (source->files_count == FILES_MAX) {
         source_error(source, path, "a project can have at most %d Compose files", FILES_MAX);

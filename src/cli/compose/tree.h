@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 /* Sets a key, unless `value` is NULL. */
@@ -50,7 +51,7 @@ static inline bool has_key(const json_t *object, const char *key)
 /* Returns true if the string at a dotted path equals `text`. */
 static inline bool text_is(const json_t *object, const char *path, const char *text)
 {
-    return strcmp(field_text(object, path), text) == 0;
+    return string_equal(field_text(object, path), text);
 }
 
 /* Returns a new list with the parts of `text` between the separators. It is never empty. */

@@ -4,8 +4,8 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "events.h"
 #include "model/encoding/json_field.h"
@@ -182,7 +182,7 @@ void describe_container(const struct describe *describe, const json_t *container
 
 static bool is_wanted(const json_t *pod, const char *node, const char *owner_uid)
 {
-    return (node == NULL || strcmp(field_text(pod, "spec.nodeName"), node) == 0) &&
+    return (node == NULL || string_equal(field_text(pod, "spec.nodeName"), node)) &&
            (owner_uid == NULL || model_pod_belongs_to(pod, owner_uid));
 }
 

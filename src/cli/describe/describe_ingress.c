@@ -5,6 +5,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "describe.h"
 #include "model/decode/ingress.h"
@@ -91,8 +92,8 @@ static bool share_a_route(const struct model_ingress *a, const struct model_ingr
     for (size_t i = 0; i < a->routes_count; i++)
         for (size_t j = 0; j < b->routes_count; j++)
             if (a->routes[i].exact == b->routes[j].exact &&
-                strcmp(a->routes[i].host, b->routes[j].host) == 0 &&
-                strcmp(a->routes[i].path, b->routes[j].path) == 0)
+                string_equal(a->routes[i].host, b->routes[j].host) &&
+                string_equal(a->routes[i].path, b->routes[j].path))
                 return true;
     return false;
 }
@@ -156,7 +157,7 @@ static void print_route_conflicts(const struct describe *describe, const json_t 
         struct model_ingress other;
         if (!decode(json_array_get(list, i), &other))
             continue;
-        if (other.canary.weight_total == 0 && strcmp(other.name, own->name) != 0 &&
+        if (other.canary.weight_total == 0 && !string_equal(other.name, own->name) &&
             share_a_route(own, &other))
             describe_format(describe, "Problem",
                             "the Ingress %s has one of the same routes; the older Ingress receives "

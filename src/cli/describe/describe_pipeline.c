@@ -12,9 +12,9 @@
 
 static enum tone tone_of(const char *phase)
 {
-    return strcmp(phase, "Failed") == 0      ? TONE_BAD
-           : strcmp(phase, "Succeeded") == 0 ? TONE_GOOD
-                                             : TONE_NONE;
+    return string_equal(phase, "Failed")      ? TONE_BAD
+           : string_equal(phase, "Succeeded") ? TONE_GOOD
+                                              : TONE_NONE;
 }
 
 static void add_duration(const json_t *step, wall_ms_t now_wall_ms, struct table *table)

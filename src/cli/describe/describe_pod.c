@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "describe.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -22,7 +23,7 @@ static void container_state(const struct describe *describe, const char *name, c
         describe_line(describe, name, kinds[i].name);
         describe_line(&deeper, "Reason", field_text(details, "reason"));
         describe_line(&deeper, "Message", field_text(details, "message"));
-        if (strcmp(kinds[i].key, "terminated") == 0)
+        if (string_equal(kinds[i].key, "terminated"))
             describe_format(&deeper, "Exit code", "%lld",
                             (long long)field_number(details, "exitCode", 0));
         describe_time(&deeper, "Started", field_text(details, "startedAt"));
@@ -91,7 +92,7 @@ static void conditions(const struct describe *describe, const json_t *pod)
         const char *reason = field_text(item, "reason");
         const char *message = field_text(item, "message");
         /* The ContainersReady and Ready conditions can have the same message. */
-        if (strcmp(message, previous) == 0)
+        if (string_equal(message, previous))
             message = "";
         else
             previous = message;
@@ -112,7 +113,7 @@ static void owner(const struct describe *describe, const json_t *pod)
                         field_text(json_array_get(list, 0), "kind"),
                         field_text(json_array_get(list, 0), "name"), slot != NULL ? ", slot " : "",
                         slot != NULL ? slot : "");
-    if (adopted != NULL && strcmp(adopted, "true") == 0)
+    if (adopted != NULL && string_equal(adopted, "true"))
         describe_line(describe, "Adopted", "yes: it was already running when its agent restarted");
 }
 

@@ -4,6 +4,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "describe.h"
 #include "model/encoding/json_field.h"
@@ -84,7 +85,7 @@ static int endpoints(const struct describe *describe, const json_t *service, str
 int describe_service(const struct describe *describe, const json_t *service, struct error *error)
 {
     const json_t *conditions = field_at(service, "status.conditions");
-    bool external = strcmp(field_text(service, "spec.type"), "ExternalName") == 0;
+    bool external = string_equal(field_text(service, "spec.type"), "ExternalName");
     describe_metadata(describe, service);
     describe_line(describe, "Type", field_text(service, "spec.type"));
     addresses(describe, service);

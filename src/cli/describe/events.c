@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "client/past.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -41,8 +42,8 @@ struct events {
 
 static bool is_about(const json_t *reference, const struct model_kind_info *kind, const char *name)
 {
-    return strcmp(field_text(reference, "kind"), kind->name) == 0 &&
-           strcmp(field_text(reference, "name"), name) == 0;
+    return string_equal(field_text(reference, "kind"), kind->name) &&
+           string_equal(field_text(reference, "name"), name);
 }
 
 static bool is_wanted(const struct events *events, const json_t *event)
@@ -151,8 +152,8 @@ static bool on_watch(void *context, struct bytes data)
            (end = memchr(events->line.data, '\n', events->line.size_bytes)) != NULL) {
         size_t size_bytes = (size_t)(end - events->line.data);
         json_auto_t *event = json_loadb((const char *)events->line.data, size_bytes, 0, NULL);
-        if (strcmp(field_text(event, "type"), "ADDED") == 0 ||
-            strcmp(field_text(event, "type"), "MODIFIED") == 0) {
+        if (string_equal(field_text(event, "type"), "ADDED") ||
+            string_equal(field_text(event, "type"), "MODIFIED")) {
             json_auto_t *one = json_pack("[O]", json_object_get(event, "object"));
             (void)show(events, one, 1);
         }

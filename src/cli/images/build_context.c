@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "build_inputs.h"
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
@@ -59,7 +60,7 @@ static int add_files(struct build_context *context, const char *given_file, json
     if (stat(directory, &status) < 0 || !S_ISDIR(status.st_mode))
         return error_set_errno(error, access(directory, F_OK) < 0 ? errno : ENOTDIR, "%s",
                                directory);
-    if (given_file == NULL && strcmp(directory, ".") != 0)
+    if (given_file == NULL && !string_equal(directory, "."))
         buf_printf(&file, "%s%s", directory, directory[strlen(directory) - 1] == '/' ? "" : "/");
     buf_append_text(&file, given_file != NULL ? given_file : "Dockerfile");
     bool added = file_read(AT_FDCWD, buf_text(&file), 0, DOCKERFILE_BYTES_MAX, &text, error) == 0 &&

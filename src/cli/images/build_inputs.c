@@ -3,9 +3,9 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 
 /* Adds "NAME=VALUE". For a bare NAME, uses `preset`, or adds nothing if that is NULL. */
@@ -33,7 +33,7 @@ static int parse_secret(char *text, struct secret_option *secret, struct error *
         const char *value = field + strcspn(field, "=") + 1;
         if (string_has_prefix(field, "id="))
             secret->id = value;
-        else if (strcmp(field, "type=file") == 0 || strcmp(field, "type=env") == 0)
+        else if (string_equal(field, "type=file") || string_equal(field, "type=env"))
             secret->type = value;
         else if (string_has_prefix(field, "src=") || string_has_prefix(field, "source="))
             secret->source = value;
@@ -57,7 +57,7 @@ static int read_secret(const struct cli *cli, const struct secret_option *secret
                                                 : secret->id;
     const char *value = cli->io.environment(name);
     bool is_variable = secret->variable != NULL ||
-                       (secret->type != NULL ? strcmp(secret->type, "env") == 0
+                       (secret->type != NULL ? string_equal(secret->type, "env")
                                              : secret->source == NULL && value != NULL);
     if (!is_variable)
         return file_read(AT_FDCWD, name, 0, BUILD_SECRET_BYTES_MAX, contents, error);

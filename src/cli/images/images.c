@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/local_image.h"
@@ -142,7 +143,7 @@ static int load(const struct images_scope *scope, const char *path, struct error
 {
     struct cli *cli = scope->cli;
     struct stat info;
-    bool standard = strcmp(path, "-") == 0;
+    bool standard = string_equal(path, "-");
     struct upload upload = {.cli = cli,
                             .name = standard ? "stdin" : path,
                             .file = standard ? cli->io.in : fopen(path, "rbe"),
@@ -213,7 +214,7 @@ static void add_image(const struct images_scope *scope, const json_t *image, str
     const char *references = field_text(image, "references");
     const char *id = field_text(image, "id");
     int64_t size_bytes = field_number(image, "sizeBytes", 0);
-    if (strncmp(id, "sha256:", 7) == 0)
+    if (string_has_prefix(id, "sha256:"))
         id += 7;
     do { /* One row per reference. */
         size_t length = strcspn(references, " ");

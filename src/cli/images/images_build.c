@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/arena.h"
+#include "base/text.h"
 #include "build_context.h"
 #include "build_pod.h"
 #include "images.h"
@@ -115,7 +116,7 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     const char *progress = cli_value(arguments, "progress");
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one build context directory, such as .");
-    if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
+    if (progress != NULL && !string_equal(progress, "plain") && !string_equal(progress, "quiet"))
         return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
                                progress);
     const char *network = cli_value(arguments, "network");
@@ -140,9 +141,9 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
         .cpus = cli_value(arguments, "cpus"),
         .memory = cli_value(arguments, "memory"),
         .disk = cli_value(arguments, "disk"),
-        .host_network = network != NULL && strcmp(network, "host") == 0,
+        .host_network = network != NULL && string_equal(network, "host"),
         .no_cache = cli_flag(arguments, "no-cache", false),
-        .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
+        .quiet = progress != NULL && string_equal(progress, "quiet"),
     };
     int result = cli_build_image(cli, arguments, &request, NULL, &error);
     for (size_t i = 0; result == 0 && i < request.tags_count; i++)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "client/resource.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
@@ -27,7 +28,7 @@ int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, co
 {
     struct images_scope scope = {.cli = cli, .namespace_name = resource_namespace(arguments)};
     bool is_cluster = cli_value(arguments, "namespace") == NULL &&
-                      strcmp(scope.namespace_name, MODEL_NAMESPACE_DEFAULT) == 0;
+                      string_equal(scope.namespace_name, MODEL_NAMESPACE_DEFAULT);
     if (cli_connect(cli, arguments, &scope.client, error) < 0 ||
         (is_cluster && !cli_target_is_local(cli) &&
          may_use_cluster(scope.client, verb, &is_cluster, error) < 0))

@@ -5,6 +5,7 @@
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 struct chunk_id chunk_id_of(const void *data, size_t size_bytes)
@@ -59,7 +60,7 @@ json_t *stored_chunks_ranges(const struct stored_chunks *chunks, struct bytes li
         const struct stored_chunk *found = stored_chunks_find(chunks, &ids[i]);
         const struct stored_chunk next =
             found != NULL ? *found : (struct stored_chunk){ids[i], "", *new_bytes};
-        if (size == NULL || strcmp(next.digest, range.digest) != 0 ||
+        if (size == NULL || !string_equal(next.digest, range.digest) ||
             next.offset_bytes != range.offset_bytes + (uint64_t)json_integer_value(size)) {
             range = next;
             size = json_integer(0);

@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "http1/forward.h"
 #include "os/file.h"
 #include "os/platform.h"
@@ -82,7 +83,7 @@ int callback_await(int listener_fd, const char *state, struct buf *code, struct 
         if (fd >= 0)
             callback_read(fd, &target);
         callback_parameter(bytes_of_buf(&target), "state=", &given);
-        if (strcmp(buf_text(&given), state) != 0)
+        if (!string_equal(buf_text(&given), state))
             continue; /* Any web page can send a request here. */
         callback_parameter(bytes_of_buf(&target), "code=", code);
         callback_parameter(bytes_of_buf(&target), "error=", &reason);

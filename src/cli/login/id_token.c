@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "callback.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
@@ -55,7 +55,7 @@ static json_t *provider_metadata(const struct token_client *client, struct error
     buf_printf(&url, "%s%s.well-known/openid-configuration", issuer,
                issuer[strlen(issuer) - 1] == '/' ? "" : "/");
     json_auto_t *metadata = provider_call(client, buf_text(&url), NULL, error);
-    if (strcmp(field_text(metadata, "issuer"), issuer) == 0 &&
+    if (string_equal(field_text(metadata, "issuer"), issuer) &&
         string_has_prefix(field_text(metadata, "authorization_endpoint"), "https://"))
         return json_incref(metadata);
     if (metadata != NULL)
@@ -74,7 +74,7 @@ static int redeem_grant(const struct token_client *client, struct buf *form, con
     if (tokens == NULL)
         return -1;
     json_auto_t *claims = jwt_peek(field_text(tokens, "id_token"));
-    if (claims == NULL || (nonce != NULL && strcmp(field_text(claims, "nonce"), nonce) != 0))
+    if (claims == NULL || (nonce != NULL && !string_equal(field_text(claims, "nonce"), nonce)))
         return error_set(error, ERROR_DENIED,
                          "the identity provider has returned no ID token for this login");
     json_object_set(cache, "id_token", json_object_get(tokens, "id_token"));

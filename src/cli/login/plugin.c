@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 json_t *login_plugin_write(const struct login_provider *provider)
@@ -29,7 +29,7 @@ bool login_plugin_read(const json_t *user, struct login_provider *ret_provider)
     const struct login_provider provider = {
         plugin_option(user, "--issuer-url="), plugin_option(user, "--client-id="),
         plugin_option(user, "--scopes="), plugin_option(user, "--ca-data=")};
-    if (strcmp(json_text(json_array_get(field_at(user, "exec.args"), 0)), "login") != 0 ||
+    if (!string_equal(json_text(json_array_get(field_at(user, "exec.args"), 0)), "login") ||
         provider.issuer_url[0] == '\0' || provider.client_id[0] == '\0')
         return false;
     *ret_provider = provider;

@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "client/ack.h"
 #include "client/catalog.h"
 #include "client/resource.h"
@@ -50,7 +51,7 @@ static bool waits_for_other(const struct apply *apply, const struct model_key *k
     for (size_t i = 0; i < apply->manifests->count; i++) {
         const struct model_key *other = &apply->manifests->items[i].object.key;
         const struct model_kind_info *kind = model_kind_info(other->kind);
-        if ((kind->defines_namespace && strcmp(other->name, key->namespace_name) == 0) ||
+        if ((kind->defines_namespace && string_equal(other->name, key->namespace_name)) ||
             (kind->defines_resource && model_kind_info(key->kind)->is_custom))
             return apply->dry_run;
     }

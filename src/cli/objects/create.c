@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "create_data.h"
 #include "model/encoding/json_field.h"
@@ -71,7 +72,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
         if (kind->namespaced && cli_value(arguments, "namespace") != NULL)
             json_object_set_new(json_object_get(object, "metadata"), "namespace",
                                 json_string(resource_namespace(arguments)));
-        result = output_document(cli, object, strcmp(output, "yaml") == 0, &error);
+        result = output_document(cli, object, string_equal(output, "yaml"), &error);
         json_decref(object);
         return result < 0 ? cli_fail(cli, &error) : CLI_OK;
     }

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 
 #define FILE_BYTES_MAX                                                                             \
@@ -117,11 +118,11 @@ int create_secret_entries(const struct cli_arguments *arguments, json_t *object,
                           struct error *error)
 {
     const char *type = cli_operands_count(arguments) > 2 ? cli_operand(arguments, 1) : "generic";
-    if (strcmp(type, "generic") == 0)
+    if (string_equal(type, "generic"))
         return put_given(arguments, object, true, error);
-    if (strcmp(type, "tls") == 0)
+    if (string_equal(type, "tls"))
         return put_tls(arguments, object, error);
-    if (strcmp(type, "docker-registry") == 0)
+    if (string_equal(type, "docker-registry"))
         return put_login(arguments, object, error);
     return error_set(error, ERROR_INVALID,
                      "the secret type must be generic, tls or docker-registry, not '%.60s'", type);

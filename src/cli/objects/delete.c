@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/ack.h"
 #include "client/client.h"
 #include "client/manifests.h"
@@ -79,7 +80,7 @@ static void note_response(struct deletion *deletion, const struct model_kind_inf
     json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     bool remains = field_at(json, "metadata.deletionTimestamp") != NULL;
     /* The response is a Status, or the object if it waits for finalizers. */
-    bool is_status = strcmp(field_text(json, "kind"), "Status") == 0;
+    bool is_status = string_equal(field_text(json, "kind"), "Status");
     if (kind->defines_namespace)
         note_deleted(deletion, kind, name, remains ? field_text(json, "metadata.uid") : "");
     else if (kind->has_rollouts)
@@ -128,12 +129,12 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
 
 static bool belongs(const struct deleted *deleted, const json_t *pod)
 {
-    if (strcmp(field_text(pod, "metadata.namespace"), deleted->namespace_name) != 0)
+    if (!string_equal(field_text(pod, "metadata.namespace"), deleted->namespace_name))
         return false;
     if (deleted->kind->defines_namespace)
         return true;
     if (deleted->kind->standalone)
-        return strcmp(field_text(pod, "metadata.uid"), deleted->uid) == 0;
+        return string_equal(field_text(pod, "metadata.uid"), deleted->uid);
     return model_pod_belongs_to(pod, deleted->uid);
 }
 
@@ -159,8 +160,8 @@ static size_t count_left(const struct deletion *deletion, const json_t *pods, st
 static bool is_first_of_namespace(const struct deletion *deletion, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (strcmp(deletion->deleted[i].namespace_name, deletion->deleted[index].namespace_name) ==
-            0)
+        if (string_equal(deletion->deleted[i].namespace_name,
+                         deletion->deleted[index].namespace_name))
             return false;
     return true;
 }
@@ -193,7 +194,7 @@ static int await_namespace(struct deletion *deletion, const struct deleted *dele
         if (resource_get(deletion->client, deleted->kind, NULL, deleted->namespace_name, &namespace,
                          error) < 0)
             return error->code == ERROR_NOT_FOUND ? 0 : -1;
-        bool remains = strcmp(field_text(namespace, "metadata.uid"), deleted->uid) == 0;
+        bool remains = string_equal(field_text(namespace, "metadata.uid"), deleted->uid);
         if (!remains)
             return 0;
         if (client_now_ms(deletion->client) >= until_ms)
@@ -330,9 +331,9 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
 /* Maps a --cascade value to the API's propagation policy. */
 static const char *policy_of(const char *cascade)
 {
-    return strcmp(cascade, "background") == 0   ? "Background"
-           : strcmp(cascade, "foreground") == 0 ? "Foreground"
-                                                : "Orphan";
+    return string_equal(cascade, "background")   ? "Background"
+           : string_equal(cascade, "foreground") ? "Foreground"
+                                                 : "Orphan";
 }
 
 static int run_delete(struct cli *cli, const struct cli_arguments *arguments)

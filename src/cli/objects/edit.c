@@ -134,7 +134,7 @@ static int edit_until_accepted(struct edit *edit, struct buf *text, struct error
             result = -1;
         if (result < 0)
             break;
-        if (strcmp(buf_text(&edited), buf_text(text)) == 0 || edited.size_bytes == 0) {
+        if (string_equal(buf_text(&edited), buf_text(text)) || edited.size_bytes == 0) {
             again = false;
             if (last_error[0] != '\0')
                 result = error_set(error, ERROR_INVALID, "%s: not changed: %s", buf_text(&title),

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/columns.h"
@@ -56,7 +57,7 @@ struct get {
 
 static bool is_output(const struct get *get, const char *name)
 {
-    return strcmp(get->output, name) == 0;
+    return string_equal(get->output, name);
 }
 
 static struct columns columns_of(const struct get *get, const struct model_kind_info *kind)
@@ -239,12 +240,12 @@ static void take_event(const struct watching *watching, const json_t *event)
     buf_auto_t id = BUF_INIT;
     if (needs_table(get, watching->resource->kind))
         object = take_row(get, object, 0);
-    if (strcmp(field_text(event, "type"), "BOOKMARK") == 0 ||
+    if (string_equal(field_text(event, "type"), "BOOKMARK") ||
         (watching->resource->name != NULL &&
-         strcmp(field_text(object, "metadata.name"), watching->resource->name) != 0))
+         !string_equal(field_text(object, "metadata.name"), watching->resource->name)))
         return;
     identify(object, &id);
-    bool deleted = strcmp(field_text(event, "type"), "DELETED") == 0;
+    bool deleted = string_equal(field_text(event, "type"), "DELETED");
     bool same = json_equal(json_object_get(get->known, buf_text(&id)), object) == 1;
     if (deleted)
         json_object_del(get->known, buf_text(&id));

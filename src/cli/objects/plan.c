@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 
@@ -14,7 +15,7 @@ static void show_action(const struct cli *cli, const json_t *pods, const char *a
     const char *reason = "";
     size_t count = 0;
     JSON_ARRAY_FOREACH (pod, pods) {
-        if (strcmp(field_text(pod, "action"), action) != 0)
+        if (!string_equal(field_text(pod, "action"), action))
             continue;
         count++;
         buf_printf(&where, " %s", field_text(pod, "node"));

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -14,9 +15,9 @@ static bool is_named(const struct manifests *manifests, const struct model_kind_
     for (size_t i = 0; i < manifests->count; i++) {
         const struct model_key *key = &manifests->items[i].object.key;
         if (key->kind == kind->kind &&
-            (!kind->is_custom || strcmp(key->type, kind->key_type) == 0) &&
-            strcmp(key->name, field_text(object, "metadata.name")) == 0 &&
-            strcmp(key->namespace_name, field_text(object, "metadata.namespace")) == 0)
+            (!kind->is_custom || string_equal(key->type, kind->key_type)) &&
+            string_equal(key->name, field_text(object, "metadata.name")) &&
+            string_equal(key->namespace_name, field_text(object, "metadata.namespace")))
             return true;
     }
     return false;
@@ -71,8 +72,8 @@ static int prune_kind(const struct prune *prune, const struct model_kind_info *k
 static bool was_pruned(const struct manifests *manifests, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (strcmp(manifests->items[i].object.key.namespace_name,
-                   manifests->items[index].object.key.namespace_name) == 0)
+        if (string_equal(manifests->items[i].object.key.namespace_name,
+                         manifests->items[index].object.key.namespace_name))
             return true;
     return false;
 }

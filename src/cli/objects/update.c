@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
@@ -78,8 +79,8 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
     const char *text = cli_value(arguments, "patch"), *type = cli_value(arguments, "type");
     json_auto_t *patch = json_loads(text != NULL ? text : "", 0, &where);
     const char *content_type = PATCH_STRATEGIC;
-    if (type != NULL && strcmp(type, "strategic") != 0)
-        content_type = strcmp(type, "merge") == 0 ? PATCH_MERGE : PATCH_JSON;
+    if (type != NULL && !string_equal(type, "strategic"))
+        content_type = string_equal(type, "merge") ? PATCH_MERGE : PATCH_JSON;
     int code = CLI_OK;
     if (patch_parse(cli, arguments, &resources, &changes, &error) < 0)
         code = report_error(cli, arguments, &error);
@@ -194,7 +195,7 @@ static int change_image(const json_t *pod_spec, const char *change, json_t *patc
 {
     static const char *const lists[] = {"containers", "initContainers"};
     size_t name_bytes = strcspn(change, "=");
-    bool all = strncmp(change, "*=", 2) == 0, found = false;
+    bool all = string_has_prefix(change, "*="), found = false;
     buf_auto_t names = BUF_INIT;
     for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[i])) {

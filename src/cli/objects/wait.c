@@ -1,7 +1,7 @@
 /* shoal wait: polls objects until a condition is met. */
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
@@ -43,7 +43,7 @@ struct waiting {
 static int take_wanted(const char *text, struct waiting *waiting, struct error *error)
 {
     static const char condition[] = "condition=", path[] = "jsonpath=";
-    if (strcmp(text, "delete") == 0 || strcmp(text, "create") == 0) {
+    if (string_equal(text, "delete") || string_equal(text, "create")) {
         waiting->wanted = text[0] == 'd' ? WANTED_DELETED : WANTED_CREATED;
         return 0;
     }
@@ -85,7 +85,7 @@ static bool is_met(const struct waiting *waiting, json_t *object)
     for (size_t i = 0; i < json_array_size(found) && !met; i++) {
         buf_auto_t text = BUF_INIT;
         jsonpath_print_value(json_array_get(found, i), &text);
-        met = waiting->value != NULL ? strcmp(buf_text(&text), waiting->value) == 0
+        met = waiting->value != NULL ? string_equal(buf_text(&text), waiting->value)
                                      : text.size_bytes > 0;
     }
     return met;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/encoding/yaml_writer.h"
 
 const char *output_tone(const struct cli *cli, enum tone tone)
@@ -95,7 +95,7 @@ int output_response(struct cli *cli, const struct cli_arguments *arguments, cons
         return cli_fail(cli, &error);
     if (format == NULL)
         show(cli, response);
-    else if (output_document(cli, response, strcmp(format, "yaml") == 0, &error) < 0)
+    else if (output_document(cli, response, string_equal(format, "yaml"), &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }
@@ -111,7 +111,7 @@ void output_warning(struct cli *cli, const char *text)
     buf_auto_t plain = BUF_INIT;
     if (output_warning_is_settled(cli, text))
         return;
-    output_plain(&plain, strncmp(text, "warning: ", 9) == 0 ? text + 9 : text);
+    output_plain(&plain, string_has_prefix(text, "warning: ") ? text + 9 : text);
     fprintf(cli->io.err, "Warning: %s\n", buf_text(&plain));
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "os/platform.h"
 #include "os/thread.h"
@@ -42,7 +43,7 @@ static struct location parse_location(const char *text, const char *namespace_na
     const char *slash = strchr(text, '/');
     if (colon == NULL)
         return (struct location){.path = text};
-    if (strncmp(text, "pod/", 4) == 0) { /* Accept "pod/NAME", as printed by `get -o name`. */
+    if (string_has_prefix(text, "pod/")) { /* Accept "pod/NAME", as printed by `get -o name`. */
         text += 4;
         slash = NULL;
     }

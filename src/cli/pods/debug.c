@@ -1,6 +1,7 @@
 /* shoal debug: adds an ephemeral debugging container to a running pod. */
 #include <string.h>
 
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
@@ -109,7 +110,7 @@ static int await_start(const struct debugging *debugging, int *ret_code, struct 
         bool runs = field_at(status, "state.running") != NULL;
         int result = ended == NULL ? 1 : 0;
         *ret_code = (int)field_number(ended, "exitCode", 0);
-        if (ended != NULL && strcmp(field_text(ended, "reason"), "StartError") == 0)
+        if (ended != NULL && string_equal(field_text(ended, "reason"), "StartError"))
             result = error_set(error, ERROR_INVALID, "%s", field_text(ended, "message"));
         json_decref(pod);
         if (runs || ended != NULL)

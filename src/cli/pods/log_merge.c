@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "http1/response.h"
 #include "model/encoding/json_field.h"
@@ -313,8 +314,9 @@ void log_merge_add(struct log_merge *merge, const struct logs_item *item)
         return;
     }
     TAILQ_FOREACH (source, &merge->sources, link)
-        if (!is_archived(source) && strcmp(source->pod, item->pod) == 0 &&
-            strcmp(source->uid, item->uid) == 0 && strcmp(source->container, item->container) == 0)
+        if (!is_archived(source) && string_equal(source->pod, item->pod) &&
+            string_equal(source->uid, item->uid) &&
+            string_equal(source->container, item->container))
             break;
     if (source == NULL) {
         source = source_new(merge, item);

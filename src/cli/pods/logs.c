@@ -1,6 +1,7 @@
 /* shoal logs: prints and follows container logs. */
 #include <string.h>
 
+#include "base/text.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "log_merge.h"
@@ -156,8 +157,8 @@ static int follow(struct log_merge *merge, struct client *client, struct logs_se
 static bool has_several_containers(const struct logs_selection *selection)
 {
     for (size_t i = 1; i < selection->count; i++)
-        if (strcmp(selection->items[i].pod, selection->items[0].pod) != 0 ||
-            strcmp(selection->items[i].container, selection->items[0].container) != 0)
+        if (!string_equal(selection->items[i].pod, selection->items[0].pod) ||
+            !string_equal(selection->items[i].container, selection->items[0].container))
             return true;
     return false;
 }

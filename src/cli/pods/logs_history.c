@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "logs_selection.h"
 #include "model/encoding/json_field.h"
@@ -58,7 +59,7 @@ static struct logs_item *find_current(const struct history *history, const char 
 {
     struct logs_item *items = history->selection->items;
     for (size_t i = 0; i < history->current_count; i++)
-        if (strcmp(items[i].pod, pod) == 0 && strcmp(items[i].container, container) == 0)
+        if (string_equal(items[i].pod, pod) && string_equal(items[i].container, container))
             return &items[i];
     return NULL;
 }
@@ -86,7 +87,7 @@ static void take_containers(struct history *history, const json_t *item, const c
         }
         /* After a reboot, a pod runs again with the UID of its archive. */
         if (current != NULL && !current->is_live && field_true(item, "removed") &&
-            strcmp(current->uid, uid) == 0)
+            string_equal(current->uid, uid))
             remove_current(history, current); /* The pod was deleted just now. */
         logs_selection_add(history->selection, pod, uid, name, archive,
                            field_number(item, "startedMs", 0));

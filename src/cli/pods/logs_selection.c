@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "pod_select.h"
@@ -52,7 +53,7 @@ void logs_selection_fini(struct logs_selection *selection)
 void logs_selection_add(struct logs_selection *selection, const char *pod, const char *uid,
                         const char *container, const char *archive, int64_t started_wall_ms)
 {
-    if (selection->container != NULL && strcmp(selection->container, container) != 0)
+    if (selection->container != NULL && !string_equal(selection->container, container))
         return;
     MEM_GROW(selection->items, selection->count, selection->capacity);
     selection->items[selection->count++] =
@@ -76,7 +77,7 @@ static void take_pod(struct logs_selection *selection, const json_t *pod)
     take_containers(selection, pod, "containers");
     if (all)
         take_containers(selection, pod, "ephemeralContainers");
-    if (strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0)
+    if (!string_equal(phase, "Succeeded") && !string_equal(phase, "Failed"))
         selection->is_finished = false;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -39,7 +40,7 @@ bool own_pod_is_fatal(const char *status)
         "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
         "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"};
     for (size_t i = 0; i < ARRAY_LENGTH(reasons); i++)
-        if (strcmp(status, reasons[i]) == 0)
+        if (string_equal(status, reasons[i]))
             return true;
     return false;
 }
@@ -57,7 +58,7 @@ int own_pod_await_start(struct own_pod *pod, uint32_t timeout_ms, struct error *
             break;
         pod_state_of(object, pod->cli->io.now_wall_ms(), &state);
         const char *message = pod_state_message(object);
-        started = strcmp(field_text(object, "status.phase"), "Running") == 0 || state.done;
+        started = string_equal(field_text(object, "status.phase"), "Running") || state.done;
         if (!started &&
             (own_pod_is_fatal(state.status) || client_now_ms(pod->client) >= deadline_ms))
             result = error_set(error, ERROR_UNAVAILABLE, "%s",

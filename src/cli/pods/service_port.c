@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 /* Returns the number of the named container port, or 0 if there is none. */
@@ -41,7 +42,7 @@ int service_port_find(const json_t *service, const json_t *pod, uint16_t port, u
     const json_t *target = json_object_get(found, "targetPort");
     *ret_port = port;
     /* Clients of a headless Service connect directly to the pods, so the port is not translated. */
-    if (target == NULL || strcmp(field_text(service, "spec.clusterIP"), "None") == 0)
+    if (target == NULL || string_equal(field_text(service, "spec.clusterIP"), "None"))
         return 0;
     *ret_port = json_is_string(target) ? find_named(pod, json_text(target))
                                        : (uint16_t)json_integer_value(target);

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "pod_select.h"
@@ -124,9 +125,9 @@ static void take_status(struct session *session)
     json_auto_t *status =
         json_loadb(buf_text(&session->status), session->status.size_bytes, 0, NULL);
     const json_t *cause = json_array_get(field_at(status, "details.causes"), 0);
-    if (strcmp(field_text(status, "status"), "Success") == 0)
+    if (string_equal(field_text(status, "status"), "Success"))
         session->code = CLI_OK;
-    else if (strcmp(field_text(cause, "reason"), "ExitCode") == 0)
+    else if (string_equal(field_text(cause, "reason"), "ExitCode"))
         session->code = atoi(field_text(cause, "message"));
     else if (session->failure != NULL)
         error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));

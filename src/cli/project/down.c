@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
@@ -53,7 +54,7 @@ static bool is_of_project(const json_t *object, const json_t *objects)
 {
     JSON_ARRAY_FOREACH (item, objects) {
         const char *uid = field_text(item, "metadata.uid");
-        if (strcmp(uid, field_text(object, "metadata.uid")) == 0 ||
+        if (string_equal(uid, field_text(object, "metadata.uid")) ||
             model_pod_belongs_to(object, uid))
             return true;
     }

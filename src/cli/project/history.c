@@ -67,7 +67,7 @@ static json_t *newest_of(const json_t *revisions)
 bool project_history_has_succeeded(const json_t *revision)
 {
     const char *result = project_annotation(revision, HISTORY_ANNOTATION_RESULT);
-    return strcmp(result, HISTORY_COMPLETE) == 0 || strcmp(result, HISTORY_UNVERIFIED) == 0;
+    return string_equal(result, HISTORY_COMPLETE) || string_equal(result, HISTORY_UNVERIFIED);
 }
 
 /* Returns the newest successful revision whose snapshot is not `excluded`, which may be NULL. */
@@ -76,7 +76,7 @@ static json_t *find_success(const json_t *revisions, const char *excluded)
     for (size_t i = json_array_size(revisions); i-- > 0;) {
         json_t *revision = json_array_get(revisions, i);
         if (project_history_has_succeeded(revision) &&
-            (excluded == NULL || strcmp(snapshot_text(revision), excluded) != 0))
+            (excluded == NULL || !string_equal(snapshot_text(revision), excluded)))
             return revision;
     }
     return NULL;
@@ -89,7 +89,7 @@ json_t *project_history_last_success(const json_t *revisions)
 
 static bool is_reverted(const json_t *revision)
 {
-    return strcmp(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_REVERTED) == 0;
+    return string_equal(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_REVERTED);
 }
 
 json_t *project_history_deployed(const json_t *revisions)
@@ -135,7 +135,7 @@ int project_history_add(const struct project *project, json_t *revisions, const 
                            "the project's manifests exceed %zu KiB; split it into several projects",
                            MODEL_DATA_BYTES_MAX >> 10);
     } else if (is_reverted(newest_of(revisions)) ||
-               strcmp(text, snapshot_text(newest_of(revisions))) != 0) {
+               !string_equal(text, snapshot_text(newest_of(revisions)))) {
         long number = project_history_number(newest_of(revisions)) + 1;
         json_t *revision = new_revision(project, number, text, cause);
         result = project_write(project, "POST", revision, "application/json", revision, error);
@@ -151,7 +151,7 @@ int project_history_set_result(const struct project *project, json_t *revisions,
                                struct error *error)
 {
     json_t *revision = newest_of(revisions);
-    if (strcmp(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_COMPLETE) == 0)
+    if (string_equal(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_COMPLETE))
         return 0;
     json_auto_t *patch =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", HISTORY_ANNOTATION_RESULT, result);

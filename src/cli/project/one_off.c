@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
@@ -52,7 +53,7 @@ static int override_model(const struct up *up, struct error *error)
     const char *entrypoint = cli_value(arguments, "entrypoint");
     json_auto_t *command = json_array();
     const bool has_separator =
-        cli_operands_count(arguments) > 1 && strcmp(cli_operand(arguments, 1), "--") == 0;
+        cli_operands_count(arguments) > 1 && string_equal(cli_operand(arguments, 1), "--");
     for (size_t i = has_separator ? 2 : 1; i < cli_operands_count(arguments); i++)
         if (json_array_append_new(command, json_string(cli_operand(arguments, i))) < 0)
             return error_set(error, ERROR_INVALID, "argument %zu is not valid UTF-8", i);
@@ -150,7 +151,7 @@ static json_t *prepare(struct up *up, struct error *error)
         up_prepare(up, error) < 0)
         return NULL;
     for (size_t i = 0; i < up->services_count; i++)
-        if (strcmp(up->services[i].compose->name, cli_operand(up->arguments, 0)) == 0)
+        if (string_equal(up->services[i].compose->name, cli_operand(up->arguments, 0)))
             target = &up->services[i];
     drop_needless(up, target);
     if (start_dependencies(up, target, error) < 0 || create_needs(up, target, error) < 0)

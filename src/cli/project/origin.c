@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "output/output.h"
@@ -26,7 +27,7 @@ static bool is_overridden(const struct cli_arguments *arguments)
 static bool is_foreign(const struct project *project, const json_t *object, bool has_overlap)
 {
     const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
-    return directory[0] != '\0' ? strcmp(directory, project->compose->directory) != 0
+    return directory[0] != '\0' ? !string_equal(directory, project->compose->directory)
                                 : compose_is_workload(project_kind(object)) && !has_overlap;
 }
 
@@ -96,7 +97,7 @@ void origin_record(const struct project *project, const struct cli_arguments *ar
     int result = project_list(project, &objects, &error);
     JSON_ARRAY_FOREACH (object, objects) {
         if (result == 0 && takes_record(project, arguments, object) &&
-            strcmp(project_annotation(object, ANNOTATION_DIRECTORY), directory) != 0)
+            !string_equal(project_annotation(object, ANNOTATION_DIRECTORY), directory))
             result = project_write(project, "PATCH", object, PATCH_MERGE, patch, &error);
     }
     if (result < 0) {

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
@@ -68,7 +69,7 @@ const char *project_annotation(const json_t *object, const char *key)
 json_t *project_find(const json_t *objects, const json_t *object)
 {
     JSON_ARRAY_FOREACH (other, objects) {
-        if (strcmp(project_name(other), project_name(object)) == 0 &&
+        if (string_equal(project_name(other), project_name(object)) &&
             project_kind(other) == project_kind(object))
             return other;
     }
@@ -92,7 +93,7 @@ void project_wait_for(const struct project *project, struct project_wait *wait, 
     uint64_t now_ms = client_now_ms(project->client);
     if (wait->next_ms == 0)
         wait->next_ms = now_ms + WAIT_FIRST_MESSAGE_MS;
-    if (now_ms >= wait->next_ms && strcmp(reason, buf_text(&wait->printed)) != 0) {
+    if (now_ms >= wait->next_ms && !string_equal(reason, buf_text(&wait->printed))) {
         output_progress_end(project->cli);
         (void)fflush(project->cli->io.out);
         fprintf(project->cli->io.err, "Waiting: %s\n", reason);
@@ -209,7 +210,7 @@ int project_write_as(const struct project *project, const char *query, const cha
 {
     buf_auto_t path = BUF_INIT;
     resource_path(project_kind(object), project->namespace_name,
-                  strcmp(method, "POST") != 0 ? project_name(object) : NULL, &path);
+                  !string_equal(method, "POST") ? project_name(object) : NULL, &path);
     if (query != NULL)
         buf_printf(&path, "?%s", query);
     if (project->writes_as_editor)
@@ -235,8 +236,8 @@ static bool is_pod_of(const struct project *project, const json_t *pod, const js
     if (!project_kind(workload)->has_indirect_pods)
         return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
     return field_at(pod, "metadata.ownerReferences") != NULL &&
-           strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) == 0 &&
-           strcmp(project_label(pod, "app"), project_name(workload)) == 0;
+           string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) &&
+           string_equal(project_label(pod, "app"), project_name(workload));
 }
 
 /* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project
@@ -246,8 +247,8 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
 {
     JSON_ARRAY_FOREACH (pod, pods) {
         if (workloads == NULL && field_at(pod, "metadata.deletionTimestamp") != NULL &&
-            strcmp(field_text(pod, "status.reason"), "NodeLost") != 0 &&
-            strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) == 0)
+            !string_equal(field_text(pod, "status.reason"), "NodeLost") &&
+            string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label))
             return pod;
         JSON_ARRAY_FOREACH (workload, workloads)
             if (is_pod_of(project, pod, workload))

@@ -37,7 +37,7 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
                    timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
                                         cli->io.now_wall_ms(), age));
         table_cell(&table,
-                   strcmp(result, HISTORY_FAILED) == 0 || strcmp(result, HISTORY_REVERTED) == 0
+                   string_equal(result, HISTORY_FAILED) || string_equal(result, HISTORY_REVERTED)
                        ? TONE_BAD
                        : TONE_NONE,
                    "%s", result);
@@ -52,8 +52,8 @@ static const json_t *find_target(const struct project *project, const json_t *re
 {
     const json_t *target = number == NULL ? project_history_previous(revisions) : NULL;
     for (size_t i = 0; i < json_array_size(revisions) && number != NULL; i++)
-        if (strcmp(project_label(json_array_get(revisions, i), HISTORY_LABEL_REVISION), number) ==
-            0)
+        if (string_equal(project_label(json_array_get(revisions, i), HISTORY_LABEL_REVISION),
+                         number))
             target = json_array_get(revisions, i);
     if (target == NULL)
         error_set(error, ERROR_NOT_FOUND,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "objects/convert.h"
 #include "origin.h"
 #include "output/output.h"
@@ -33,7 +34,7 @@ static const struct cli_option options[] = {
 static int select_named(struct up *up, const char *name, struct error *error)
 {
     for (size_t i = 0; i < up->services_count; i++)
-        if (strcmp(up->services[i].compose->name, name) == 0) {
+        if (string_equal(up->services[i].compose->name, name)) {
             up->services[i].stage = UP_WAITING;
             return 0;
         }
@@ -110,7 +111,7 @@ int up_init(struct up *up, struct cli *cli)
     const char *pull = cli_value(arguments, "pull");
     if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
         return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
-    if (pull != NULL && strcmp(pull, "always") != 0 && strcmp(pull, "missing") != 0)
+    if (pull != NULL && !string_equal(pull, "always") && !string_equal(pull, "missing"))
         return cli_usage_error(cli, arguments,
                                "--pull must be always or missing; to keep the nodes from pulling, "
                                "set `pull_policy: never`");

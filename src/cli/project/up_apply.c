@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
@@ -77,7 +78,7 @@ struct up_service *up_service_of(const struct up *up, const json_t *manifest)
     const char *app = project_label(manifest, "app");
     for (size_t i = 0; i < up->services_count; i++) {
         const json_t *workload = up->services[i].compose->workload;
-        if (workload == manifest || strcmp(app, project_name(workload)) == 0)
+        if (workload == manifest || string_equal(app, project_name(workload)))
             return &up->services[i];
     }
     return NULL;
@@ -94,7 +95,7 @@ bool up_is_selected(const struct up *up, const json_t *manifest)
 static int check_owner(const struct project *project, const json_t *live, struct error *error)
 {
     const char *owner = project_label(live, COMPOSE_LABEL_PROJECT);
-    if (strcmp(owner, project->compose->label) == 0)
+    if (string_equal(owner, project->compose->label))
         return 0;
     return error_set(error, ERROR_EXISTS,
                      "it exists in namespace %s and belongs to %s%s; rename it in the Compose "
@@ -179,11 +180,11 @@ static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
     if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
         return prefix_title(manifest, error);
     /* Of an immutable object, only the annotation from up_reserve_configs() changes. */
-    if (field_true(manifest, "immutable") ? strcmp(applied.result, "created") == 0
-                                          : strcmp(applied.result, "unchanged") != 0)
+    if (field_true(manifest, "immutable") ? string_equal(applied.result, "created")
+                                          : !string_equal(applied.result, "unchanged"))
         project_print(&up->project, manifest, applied.result);
-    if (strcmp(applied.result, "unchanged") != 0 &&
-        (strcmp(field_text(manifest, "spec.type"), "LoadBalancer") == 0 ||
+    if (!string_equal(applied.result, "unchanged") &&
+        (string_equal(field_text(manifest, "spec.type"), "LoadBalancer") ||
          field_at(manifest, "spec.rules") != NULL))
         up->published_ms = client_now_ms(up->project.client);
     json_decref(applied.object);
@@ -234,7 +235,8 @@ static int widen_policy(struct up *up, json_t *manifest, const json_t *live, str
     if (apply(up, manifest, true, &proposed, error) < 0)
         return prefix_title(manifest, error);
     json_auto_t *united = unite_policies(manifest, live, proposed.object);
-    int result = strcmp(proposed.result, "unchanged") != 0 ? apply_and_print(up, united, error) : 0;
+    int result =
+        !string_equal(proposed.result, "unchanged") ? apply_and_print(up, united, error) : 0;
     json_decref(proposed.object);
     return result;
 }
@@ -280,11 +282,11 @@ static bool must_run_again(const struct up *up, const struct up_service *service
 {
     struct error error = ERROR_INIT;
     struct applied applied;
-    if (strcmp(field_condition(service->live, "Failed"), "True") == 0)
+    if (string_equal(field_condition(service->live, "Failed"), "True"))
         return true;
     bool is_changed = apply(up, service->compose->workload, true, &applied, &error) < 0
                           ? error.code == ERROR_INVALID
-                          : strcmp(applied.result, "unchanged") != 0;
+                          : !string_equal(applied.result, "unchanged");
     json_decref(applied.object);
     return is_changed;
 }
@@ -333,7 +335,7 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
         result = apply(up, manifest, project->is_dry_run, &applied, error);
     service->is_replaced =
         !json_equal(compose_pod_template(service->live), compose_pod_template(applied.object));
-    if (service->is_replaced && strcmp(applied.result, "unchanged") == 0)
+    if (service->is_replaced && string_equal(applied.result, "unchanged"))
         snprintf(applied.result, RESULT_BYTES, "configured"); /* By up_replace_template(). */
     if (result == 0 && restarts && !service->is_replaced &&
         !project_kind(manifest)->has_indirect_pods) {

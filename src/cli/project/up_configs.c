@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "history.h"
@@ -75,9 +76,8 @@ static bool is_version_of(const json_t *live, const json_t *manifest)
     const char *base = project_name(manifest), *name = project_name(live);
     return project_kind(live) == project_kind(manifest) && field_true(live, "immutable") &&
            field_at(live, "metadata.deletionTimestamp") == NULL &&
-           strlen(name) == strlen(base) + 1 + SUFFIX_CHARS &&
-           strncmp(name, base, strlen(base)) == 0 && has_same_field(live, manifest, "data") &&
-           has_same_field(live, manifest, "binaryData");
+           strlen(name) == strlen(base) + 1 + SUFFIX_CHARS && string_has_prefix(name, base) &&
+           has_same_field(live, manifest, "data") && has_same_field(live, manifest, "binaryData");
 }
 
 /* Returns a new string: the name of the object with these contents, or else an unused name. */
@@ -104,7 +104,7 @@ static void rename_reference(void *context, const struct model_kind_info *kind, 
 {
     struct renaming *renaming = context;
     if (kind != project_kind(renaming->manifest) ||
-        strcmp(json_text(json_object_get(holder, key)), project_name(renaming->manifest)) != 0)
+        !string_equal(json_text(json_object_get(holder, key)), project_name(renaming->manifest)))
         return;
     json_object_set(holder, key, renaming->name);
     renaming->is_used = true;
@@ -156,7 +156,7 @@ static void check_reference(void *context, const struct model_kind_info *kind, j
         check->result =
             error_set(check->error, ERROR_NOT_FOUND, "%s %s is being deleted", kind->name, name);
     if (check->result == 0 && check->reservation != NULL && field_true(live, "immutable") &&
-        strcmp(project_label(live, COMPOSE_LABEL_PROJECT), check->project->compose->label) == 0)
+        string_equal(project_label(live, COMPOSE_LABEL_PROJECT), check->project->compose->label))
         check->result = project_write(check->project, "PATCH", live, PATCH_MERGE,
                                       check->reservation, check->error);
 }

@@ -99,7 +99,7 @@ static bool is_in_the_way(const struct up *up, const json_t *orphan)
                 json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
         is_needed |=
             project_is_policy_kind(project_kind(orphan)) &&
-            strcmp(project_name(orphan), project_name(up->services[i].compose->workload)) == 0;
+            string_equal(project_name(orphan), project_name(up->services[i].compose->workload));
     }
     return is_needed;
 }

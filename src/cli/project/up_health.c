@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
@@ -51,7 +52,7 @@ static void count_pod(const struct up *up, const struct up_service *service, con
     struct pod_state state;
     pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
     if (state.done && !project_kind(service->compose->workload)->runs_to_completion) {
-        if (strcmp(field_text(pod, "status.phase"), "Succeeded") == 0 && up_has_completed(service))
+        if (string_equal(field_text(pod, "status.phase"), "Succeeded") && up_has_completed(service))
             census->completed = pod;
         return; /* An evicted pod stays listed after it was replaced. */
     }
@@ -165,7 +166,7 @@ static bool has_failed(struct up_service *service)
     struct error error = ERROR_INIT;
     const json_t *failure =
         field_find(field_at(service->live, "status.conditions"), "type", "Failed");
-    if (strcmp(field_text(failure, "status"), "True") == 0)
+    if (string_equal(field_text(failure, "status"), "True"))
         error_set(&error, ERROR_IO, "%s", field_text(failure, "message"));
     else if (rollout_check_progress(service->live, service->compose->name, &error) == 0)
         return false;
@@ -218,7 +219,7 @@ static void update_stage(const struct up *up, struct up_service *service, const 
                          const struct census *census)
 {
     uint64_t now_ms = client_now_ms(up->project.client);
-    bool is_complete = strcmp(field_condition(service->live, "Complete"), "True") == 0;
+    bool is_complete = string_equal(field_condition(service->live, "Complete"), "True");
     bool runs = is_running(service, census);
     if (!runs || census->restarts_count != service->restarts_count)
         service->ready_since_ms = 0;

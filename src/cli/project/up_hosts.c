@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "confirm.h"
@@ -39,7 +39,7 @@ static const char *first_name(const struct up *up, const char *node)
 static const char *current_name(const struct up *up, const char *first)
 {
     JSON_ARRAY_FOREACH (node, up->nodes)
-        if (first[0] != '\0' && strcmp(project_label(node, MODEL_LABEL_FIRST_NAME), first) == 0)
+        if (first[0] != '\0' && string_equal(project_label(node, MODEL_LABEL_FIRST_NAME), first))
             return project_name(node);
     return first;
 }
@@ -108,7 +108,7 @@ static void add_pod_places(const struct up *up, const json_t *group, const json_
 {
     const struct up_service *service = up_service_of(up, pod);
     const char *node = field_text(pod, "spec.nodeName");
-    if (strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), up->project.compose->label) != 0 ||
+    if (!string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), up->project.compose->label) ||
         node[0] == '\0' || field_at(pod, "metadata.deletionTimestamp") != NULL ||
         (service != NULL && !is_in_group(up, group, service)))
         return;
@@ -147,8 +147,8 @@ static const char *find_named_node(const struct up *up, const json_t *group)
 {
     JSON_ARRAY_FOREACH (index, field_at(group, "services")) {
         JSON_ARRAY_FOREACH (item, up_node_requirements(up_group_service(up, index)))
-            if (strcmp(field_text(item, "key"), UP_LABEL_HOSTNAME) == 0 &&
-                strcmp(field_text(item, "operator"), "In") == 0)
+            if (string_equal(field_text(item, "key"), UP_LABEL_HOSTNAME) &&
+                string_equal(field_text(item, "operator"), "In"))
                 return json_text(json_array_get(field_at(item, "values"), 0));
     }
     return NULL;
@@ -247,7 +247,7 @@ static void pin_service(const struct up *up, const struct up_service *service, c
     json_object_del(field_at(pod, "nodeSelector"), MODEL_LABEL_FIRST_NAME);
     json_object_update_recursive(pod, pin);
     if (service->stage != UP_SKIPPED &&
-        strcmp(json_text(json_object_get(earlier, label)), value) != 0)
+        !string_equal(json_text(json_object_get(earlier, label)), value))
         project_print(&up->project, service->compose->workload, json_text(text));
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "confirm.h"
 #include "images/images.h"
@@ -97,7 +98,7 @@ static int find_volumes(struct inspection *inspection, const struct up_service *
     const json_t *container = service_container(service->compose->workload);
     const bool is_applied = service->stage != UP_SKIPPED && !inspection->up->project.is_dry_run;
     const bool may_pull =
-        is_applied && strcmp(field_text(container, "imagePullPolicy"), "Never") != 0;
+        is_applied && !string_equal(field_text(container, "imagePullPolicy"), "Never");
     json_t *declared = read_volumes(inspection, service, container, may_pull, &failure);
     if (declared != NULL)
         return json_array_extend(paths, declared);

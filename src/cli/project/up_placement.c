@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "images/images.h"
 #include "model/encoding/json_field.h"
@@ -62,7 +63,7 @@ static void add_to_probe(const struct up_service *service, bool has_resources, j
     JSON_ARRAY_FOREACH (item, up_node_requirements(service))
         json_array_append(requirements, item);
     JSON_OBJECT_FOREACH (key, value, field_at(own, "nodeSelector"))
-        if (strcmp(key, UP_LABEL_HOSTNAME) != 0 && strcmp(key, MODEL_LABEL_FIRST_NAME) != 0)
+        if (!string_equal(key, UP_LABEL_HOSTNAME) && !string_equal(key, MODEL_LABEL_FIRST_NAME))
             json_array_append_new(requirements, json_pack("{s:s, s:s, s:[O]}", "key", key,
                                                           "operator", "In", "values", value));
     if (has_resources && resources != NULL)
@@ -234,7 +235,7 @@ static int choose_host(const struct placing *placing, struct buf *node, struct e
         predict_node(placing, NULL, false, node, error) < 0)
         return -1;
     *error = ERROR_INIT;
-    if (strcmp(buf_text(node), own) == 0 || (!has_volumes && is_demanding(placing, false)))
+    if (string_equal(buf_text(node), own) || (!has_volumes && is_demanding(placing, false)))
         return 0;
     return up_hosts_confirm(
         placing->up, placing->group, buf_text(node),
@@ -253,14 +254,14 @@ static int gather_volumes(const struct placing *placing, const char *node, bool 
         const char *name = json_text(item);
         const char *holder = json_string_value(json_object_get(placing->nodes, name));
         json_auto_t *claim = NULL;
-        if (holder == NULL || strcmp(holder, node) == 0)
+        if (holder == NULL || string_equal(holder, node))
             continue;
         /* It may have moved with an earlier one. */
         if (resource_get(project->client, &model_kind_persistentvolumeclaim,
                          project->namespace_name, name, &claim, error) < 0)
             return -1;
         json_object_set_new(placing->nodes, name, json_string(node));
-        if (strcmp(field_text(claim, "status.shoal.node"), node) == 0)
+        if (string_equal(field_text(claim, "status.shoal.node"), node))
             continue;
         json_auto_t *text = json_sprintf("moves to %s, where its services must run", node);
         project_print(project, claim, json_text(text));

@@ -2,8 +2,8 @@
  * its image has changed (docs/adr/0230). */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "images/images.h"
 #include "model/encoding/json_field.h"
@@ -30,9 +30,9 @@ static bool must_pull(const struct up *up, const json_t *container)
 {
     const char *option = cli_value(up->arguments, "pull");
     const char *policy = field_text(container, "imagePullPolicy");
-    if (up->project.is_dry_run || strcmp(policy, "Never") == 0)
+    if (up->project.is_dry_run || string_equal(policy, "Never"))
         return false;
-    return option != NULL ? strcmp(option, "always") == 0 : strcmp(policy, "Always") == 0;
+    return option != NULL ? string_equal(option, "always") : string_equal(policy, "Always");
 }
 
 /* Returns true if the workload has pods, and all of them run the image with this digest. */
@@ -96,7 +96,7 @@ static int choose_image(const struct up *up, const struct up_service *service, j
     if (*pods == NULL && project_list_pods(&up->project, pods, error) < 0)
         return -1;
     /* Adding the digest would replace the pods. */
-    if (strcmp(live_image, image) == 0 && runs_digest(service->live, *pods, buf_text(&digest)))
+    if (string_equal(live_image, image) && runs_digest(service->live, *pods, buf_text(&digest)))
         return 0;
     buf_append_text(&pinned, buf_text(&digest));
     return json_object_set_new(container, "image", json_string(buf_text(&pinned)));

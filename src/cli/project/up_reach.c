@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/local_ports.h"
 #include "up_reach.h"
@@ -20,7 +21,7 @@ static bool node_reports(const struct reach_view *view, const char *address, con
         buf_auto_t message = BUF_INIT;
         buf_printf(&message, "%s,", field_text(condition, "message"));
         bool reports = field_find(field_at(node, "status.addresses"), "address", address) != NULL &&
-                       strcmp(field_text(condition, "status"), "True") == 0 &&
+                       string_equal(field_text(condition, "status"), "True") &&
                        strstr(buf_text(&message), part) != NULL;
         if (reports) {
             buf_printf(problem, "node %s: %s", project_name(node),
@@ -52,8 +53,8 @@ static const json_t *find_publisher(const json_t *objects, const json_t *workloa
 {
     JSON_ARRAY_FOREACH (object, objects) {
         const json_t *ports = field_at(object, "spec.ports");
-        if (strcmp(field_text(object, "spec.type"), "LoadBalancer") != 0 ||
-            strcmp(project_label(object, "app"), project_name(workload)) != 0)
+        if (!string_equal(field_text(object, "spec.type"), "LoadBalancer") ||
+            !string_equal(project_label(object, "app"), project_name(workload)))
             continue;
         JSON_ARRAY_FOREACH (item, ports)
             if (field_number(item, "port", 0) == port)
@@ -95,7 +96,7 @@ void reach_check_port(const struct reach_view *view, const json_t *workload,
 static bool has_route(const json_t *ingress, const struct compose_endpoint *endpoint)
 {
     JSON_ARRAY_FOREACH (rule, field_at(ingress, "spec.rules")) {
-        if (strcmp(field_text(rule, "host"), endpoint->host) == 0 &&
+        if (string_equal(field_text(rule, "host"), endpoint->host) &&
             field_find(field_at(rule, "http.paths"), "path", endpoint->path) != NULL)
             return true;
     }
@@ -114,8 +115,8 @@ static const json_t *find_receiver(const struct reach_view *view,
                            field_text(oldest, "metadata.creationTimestamp"));
         /* The timestamps have whole seconds. A tie counts against the project. */
         if (oldest == NULL || order < 0 ||
-            (order == 0 && strcmp(project_label(oldest, COMPOSE_LABEL_PROJECT),
-                                  view->project->compose->label) == 0))
+            (order == 0 && string_equal(project_label(oldest, COMPOSE_LABEL_PROJECT),
+                                        view->project->compose->label)))
             oldest = ingress;
     }
     return oldest;
@@ -128,8 +129,8 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
     const char *problem = json_text(json_array_get(field_at(ingress, "status.shoal.problems"), 0));
     if (ingress == NULL)
         buf_append_text(&reach->problem, "its Ingress does not exist; run the command again");
-    else if (strcmp(project_label(ingress, COMPOSE_LABEL_PROJECT), view->project->compose->label) !=
-             0)
+    else if (!string_equal(project_label(ingress, COMPOSE_LABEL_PROJECT),
+                           view->project->compose->label))
         buf_printf(&reach->problem,
                    "the older Ingress %s has the same route; delete it, or choose another host",
                    project_name(ingress));

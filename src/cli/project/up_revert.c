@@ -76,7 +76,7 @@ static bool must_stay(const struct up_service *service, const json_t *before)
 {
     const json_t *workload = service->compose->workload, *old = project_find(before, workload);
     return service->stage == UP_READY && old != NULL && is_revertible(old) &&
-           up_writes_data(workload) && strcmp(image_of(old), image_of(workload)) != 0;
+           up_writes_data(workload) && !string_equal(image_of(old), image_of(workload));
 }
 
 /* Returns true if the failed run was to apply the object, and that is to be undone. A service that
@@ -200,7 +200,7 @@ static const char *find_renamed_upgrade(const struct up *up, const json_t *befor
             !is_revertible(workload) || !up_writes_data(workload))
             continue;
         JSON_ARRAY_FOREACH (old, orphans) {
-            if (up_writes_data(old) && strcmp(image_of(old), image_of(workload)) != 0)
+            if (up_writes_data(old) && !string_equal(image_of(old), image_of(workload)))
                 return up->services[i].compose->name;
         }
     }

@@ -2,8 +2,8 @@
  * that it restored belong to another manager, and would stay in every later template. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "up.h"
@@ -11,7 +11,7 @@
 
 static bool is_entry_of(const json_t *entry, const char *operation)
 {
-    return strcmp(field_text(entry, "operation"), operation) == 0 &&
+    return string_equal(field_text(entry, "operation"), operation) &&
            field_text(entry, "subresource")[0] == '\0';
 }
 
@@ -47,7 +47,7 @@ int up_reclaim_template(const struct up *up, const json_t *live, struct error *e
     json_t *own = NULL;
     bool has_moved = false;
     JSON_ARRAY_FOREACH (entry, entries) {
-        if (is_entry_of(entry, "Apply") && strcmp(field_text(entry, "manager"), UP_MANAGER) == 0)
+        if (is_entry_of(entry, "Apply") && string_equal(field_text(entry, "manager"), UP_MANAGER))
             own = entry;
     }
     JSON_ARRAY_FOREACH (entry, entries) {

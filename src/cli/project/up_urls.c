@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "output/output.h"
@@ -42,7 +42,7 @@ static void format_url(const json_t *nodes, const struct compose_endpoint *endpo
     if (endpoint->host != NULL) {
         buf_append_text(url, endpoint->host);
         reach_append_ingress_port(nodes, endpoint->https, url);
-        buf_append_text(url, strcmp(endpoint->path, "/") != 0 ? endpoint->path : "");
+        buf_append_text(url, !string_equal(endpoint->path, "/") ? endpoint->path : "");
     } else if (endpoint->address != NULL) {
         buf_printf(url, "%s:%u on %s", endpoint->address, endpoint->port, address);
     } else {
@@ -55,7 +55,7 @@ static const json_t *find_running_pod(const struct up_service *service, const js
     JSON_ARRAY_FOREACH (pod, pods) {
         if (model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")) &&
             field_at(pod, "metadata.deletionTimestamp") == NULL &&
-            strcmp(field_condition(pod, "Ready"), "True") == 0)
+            string_equal(field_condition(pod, "Ready"), "True"))
             return pod;
     }
     return NULL;

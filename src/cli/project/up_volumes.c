@@ -4,6 +4,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/kept_files.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "images/upload.h"
 #include "model/encoding/json_field.h"
@@ -70,7 +71,7 @@ static int check_mount(const json_t *live, const json_t *old_mount, const json_t
         buf_printf(&after, "%s%s",
                    field_text(new_mount, "subPath")[0] != '\0' ? "/" : ", directory ",
                    target + outer_length + (target[outer_length] == '/'));
-    if (before.size_bytes > 0 && strcmp(buf_text(&before), buf_text(&after)) != 0)
+    if (before.size_bytes > 0 && !string_equal(buf_text(&before), buf_text(&after)))
         result = error_set(error, ERROR_CONFLICT,
                            "its data at %s is in %s, but it would get %s instead; if that is "
                            "intended, delete this workload first",
@@ -121,7 +122,7 @@ static int upload_for_services(struct up *up, const struct upload_request *reque
         JSON_ARRAY_FOREACH (volume,
                             field_at(compose_pod_spec(service->compose->workload), "volumes")) {
             if (service->stage == UP_SKIPPED ||
-                strcmp(field_text(volume, "image.reference"), request->name) != 0)
+                !string_equal(field_text(volume, "image.reference"), request->name))
                 continue;
             if (reference.size_bytes == 0 && images_upload(&scope, request, &reference, error) < 0)
                 return -1;

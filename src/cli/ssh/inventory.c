@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "client/kubeconfig_file.h"
 #include "cluster/kubeconfig.h"
@@ -55,11 +56,11 @@ void inventory_note(struct inventory *inventory, const struct ssh *ssh, const js
     json_t *destination = NULL;
     void *next = NULL;
     if (ssh->destination == NULL ||
-        strcmp(json_text(json_object_get(inventory->hosts, own_id)), ssh->destination) == 0)
+        string_equal(json_text(json_object_get(inventory->hosts, own_id)), ssh->destination))
         return;
     json_object_foreach_safe(inventory->hosts, next, id, destination)
     {
-        if (strcmp(json_text(destination), ssh->destination) == 0)
+        if (string_equal(json_text(destination), ssh->destination))
             json_object_del(inventory->hosts, id);
     }
     json_object_set_new(inventory->hosts, own_id, json_string(ssh->destination));
@@ -74,7 +75,7 @@ json_t *inventory_connect(const struct inventory *inventory, struct ssh *ssh, st
                            ? remote_view(ssh)
                            : NULL;
         /* The host may have been reinstalled for another cluster. */
-        if (view != NULL && strcmp(field_text(remote_self(view), "id"), id) == 0)
+        if (view != NULL && string_equal(field_text(remote_self(view), "id"), id))
             return view;
         json_decref(view);
         ssh_close(ssh);

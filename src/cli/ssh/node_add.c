@@ -3,7 +3,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
 #include "output/output.h"
@@ -63,7 +63,7 @@ static bool is_only_host(const struct inventory *inventory, const char *destinat
     const char *only =
         json_string_value(json_object_iter_value(json_object_iter(inventory->hosts)));
     return json_object_size(inventory->hosts) == 1 && only != NULL &&
-           strcmp(only, destination) == 0;
+           string_equal(only, destination);
 }
 
 static int find_cluster(struct addition *addition, struct error *error)
@@ -218,8 +218,8 @@ static int await_join(struct addition *addition, json_t **ret_view, struct error
         json_decref(*ret_view);
         *ret_view = remote_view(&addition->host);
         if (*ret_view != NULL && addition->seed_view != NULL &&
-            strcmp(field_text(*ret_view, "clusterId"),
-                   field_text(addition->seed_view, "clusterId")) != 0)
+            !string_equal(field_text(*ret_view, "clusterId"),
+                          field_text(addition->seed_view, "clusterId")))
             return error_set(error, ERROR_CONFLICT,
                              "the host belongs to another cluster; to reuse it, run `shoal "
                              "uninstall` there, move its data directory aside unless that cluster "

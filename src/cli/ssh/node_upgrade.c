@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "os/clock.h"
@@ -111,7 +112,7 @@ static int check_identity(struct upgrade *upgrade, struct ssh *host, json_t *vie
     if (upgrade->view == NULL)
         upgrade->view = json_incref(view);
     const char *id = field_text(remote_self(view), "id");
-    if (strcmp(field_text(view, "clusterId"), field_text(upgrade->view, "clusterId")) != 0)
+    if (!string_equal(field_text(view, "clusterId"), field_text(upgrade->view, "clusterId")))
         return error_set(error, ERROR_CONFLICT, "the host belongs to another cluster");
     if (json_object_get(upgrade->names, id) != NULL)
         return error_set(error, ERROR_INVALID, "node %s is named twice", field_text(view, "node"));
@@ -246,8 +247,8 @@ static int report_rest(const struct upgrade *upgrade, struct error *error)
     }
     JSON_ARRAY_FOREACH (member, members) {
         const char *state = field_text(member, "state");
-        if (strcmp(state, "left") != 0 && strcmp(state, "banned") != 0 &&
-            strcmp(state, "removed") != 0 &&
+        if (!string_equal(state, "left") && !string_equal(state, "banned") &&
+            !string_equal(state, "removed") &&
             json_object_get(upgrade->names, field_text(member, "id")) == NULL)
             buf_printf(&text, " %s", field_text(member, "name"));
     }

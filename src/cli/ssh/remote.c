@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "output/output.h"
@@ -42,7 +43,7 @@ static const struct host_system *find_system(const char *name)
     static const struct host_system systems[] = {{"Linux x86_64", "amd64", 62},
                                                  {"Linux aarch64", "arm64", 183}};
     for (size_t i = 0; i < ARRAY_LENGTH(systems); i++)
-        if (strcmp(name, systems[i].name) == 0)
+        if (string_equal(name, systems[i].name))
             return &systems[i];
     return NULL;
 }
@@ -236,5 +237,5 @@ const json_t *remote_self(const json_t *view)
 
 bool remote_is_alive(const json_t *member)
 {
-    return strcmp(field_text(member, "state"), "alive") == 0;
+    return string_equal(field_text(member, "state"), "alive");
 }

@@ -239,8 +239,8 @@ static int become_root(struct ssh *ssh, struct error *error)
         return -1;
     if (access[0] == '\0')
         return error_set(error, ERROR_DENIED, "sudo is not installed; log in as root instead");
-    ssh->needs_sudo = strcmp(access, "root") != 0;
-    return strcmp(access, "password") == 0 ? ask_password(ssh, error) : 0;
+    ssh->needs_sudo = !string_equal(access, "root");
+    return string_equal(access, "password") ? ask_password(ssh, error) : 0;
 }
 
 int ssh_open(struct ssh *ssh, struct cli *cli, const struct cli_arguments *arguments,

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -30,10 +31,10 @@ static const char *name_of(const json_t *members, const char *id)
 static void add_state(const json_t *member, struct table *table)
 {
     const char *state = field_text(member, "state");
-    enum tone tone = strcmp(state, "alive") == 0                                   ? TONE_GOOD
-                     : strcmp(state, "dead") == 0                                  ? TONE_BAD
-                     : strcmp(state, "left") == 0 || strcmp(state, "removed") == 0 ? TONE_DIM
-                                                                                   : TONE_WARN;
+    enum tone tone = string_equal(state, "alive")                                    ? TONE_GOOD
+                     : string_equal(state, "dead")                                   ? TONE_BAD
+                     : string_equal(state, "left") || string_equal(state, "removed") ? TONE_DIM
+                                                                                     : TONE_WARN;
     table_cell(table, tone, "%s", state);
 }
 
@@ -218,17 +219,17 @@ static int show_once(struct cli *cli, struct client *client, const char *output,
     int result = 0;
     if (client_get(client, "/shoal/v1/gossip", &gossip, error) < 0)
         return -1;
-    if (strcmp(output, "json") == 0 || strcmp(output, "yaml") == 0)
+    if (string_equal(output, "json") || string_equal(output, "yaml"))
         result = output_document(cli, gossip, output[0] == 'y', error);
     else
-        show(cli, gossip, strcmp(output, "wide") == 0);
+        show(cli, gossip, string_equal(output, "wide"));
     return result;
 }
 
 /* Separates refreshes, or clears the screen on a terminal. */
 static void show_again(struct cli *cli, bool first, const char *output)
 {
-    bool document = strcmp(output, "json") == 0 || strcmp(output, "yaml") == 0;
+    bool document = string_equal(output, "json") || string_equal(output, "yaml");
     if (cli->io.out_terminal && !document)
         fputs("\033[H\033[2J", cli->io.out);
     else if (!first && !document)

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/text.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -42,16 +43,16 @@ static void show_event(const struct follow *follow, const json_t *event)
 {
     const char *direction = field_text(event, "direction");
     buf_auto_t text = BUF_INIT, plain = BUF_INIT;
-    if (strcmp(field_text(event, "event"), "lost") == 0) {
+    if (string_equal(field_text(event, "event"), "lost")) {
         fprintf(follow->cli->io.out, "(%lld events were dropped)\n",
                 (long long)field_number(event, "count", 0));
         return;
     }
     put_time(&text, field_number(event, "wallMs", 0));
     buf_printf(&text, "%-12s %s %-12s %s", field_text(event, "peer"),
-               strcmp(direction, "in") == 0    ? "->"
-               : strcmp(direction, "out") == 0 ? "<-"
-                                               : "  ",
+               string_equal(direction, "in")    ? "->"
+               : string_equal(direction, "out") ? "<-"
+                                                : "  ",
                field_text(event, "event"), field_text(event, "detail"));
     output_plain(&plain, buf_text(&text));
     fprintf(follow->cli->io.out, "%s\n", buf_text(&plain));

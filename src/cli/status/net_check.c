@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -65,7 +66,7 @@ static void check_nodes(struct client *client, const json_t *nodes, struct summa
     ret_summary->table = TABLE_INIT;
     TABLE_COLUMNS(&ret_summary->table, "FROM", "WHAT", "TO", "ERROR");
     JSON_ARRAY_FOREACH (node, nodes) {
-        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0)
+        if (string_equal(field_text(node, "status.shoal.state"), "alive"))
             check_node(client, field_text(node, "metadata.name"), ret_summary);
     }
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
 
@@ -12,8 +13,8 @@
 static struct problem *find(struct problems *problems, const char *cause, const char *hint)
 {
     for (size_t i = 0; i < problems->count; i++)
-        if (strcmp(buf_text(&problems->items[i].cause), cause) == 0 &&
-            strcmp(buf_text(&problems->items[i].hint), hint) == 0)
+        if (string_equal(buf_text(&problems->items[i].cause), cause) &&
+            string_equal(buf_text(&problems->items[i].hint), hint))
             return &problems->items[i];
     if (problems->count == PROBLEMS_MAX)
         return NULL;

@@ -8,6 +8,7 @@
 #include "base/compare.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/node_health.h"
@@ -39,11 +40,11 @@ static const struct cli_option options[] = {
 
 static enum tone tone_of(const char *state)
 {
-    if (strcmp(state, "alive") == 0)
+    if (string_equal(state, "alive"))
         return TONE_GOOD;
-    if (strcmp(state, "left") == 0)
+    if (string_equal(state, "left"))
         return TONE_DIM;
-    return strcmp(state, "dead") == 0 ? TONE_BAD : TONE_WARN;
+    return string_equal(state, "dead") ? TONE_BAD : TONE_WARN;
 }
 
 static void add_amounts(const json_t *node, struct table *table)
@@ -84,7 +85,7 @@ static void show_nodes(struct status *status)
         table_column(&table, "GPUS");
     JSON_ARRAY_FOREACH (node, status->nodes) {
         const json_t *ready = field_find(field_at(node, "status.conditions"), "type", "Ready");
-        const bool is_joining = strcmp(field_text(ready, "reason"), "NotSynchronized") == 0;
+        const bool is_joining = string_equal(field_text(ready, "reason"), "NotSynchronized");
         const bool is_faulty =
             node_fault_of(bytes_of_string(field_text(ready, "reason"))) != NODE_HEALTHY;
         const char *state = is_joining  ? "joining"
@@ -115,7 +116,7 @@ static const char *node_of(const json_t *pod, const char *workload_uid)
 {
     bool serves = model_pod_belongs_to(pod, workload_uid) &&
                   field_at(pod, "metadata.deletionTimestamp") == NULL &&
-                  strcmp(field_text(pod, "status.phase"), "Failed") != 0;
+                  !string_equal(field_text(pod, "status.phase"), "Failed");
     return serves ? field_text(pod, "spec.nodeName") : "";
 }
 
@@ -130,7 +131,7 @@ static void describe_placement(const struct status *status, const char *uid, str
     }
     qsort(nodes, count, sizeof(nodes[0]), compare_string_items);
     for (size_t first = 0, i = 1; i <= count; i++)
-        if (i == count || strcmp(nodes[i], nodes[first]) != 0) {
+        if (i == count || !string_equal(nodes[i], nodes[first])) {
             buf_printf(text, "%s%s:%zu", first > 0 ? " " : "", nodes[first], i - first);
             first = i;
         }
@@ -207,8 +208,8 @@ static void show_headline(struct status *status)
     size_t alive = 0;
     size_t count = json_array_size(status->nodes);
     for (size_t i = 0; i < count; i++)
-        alive += strcmp(field_text(json_array_get(status->nodes, i), "status.shoal.state"),
-                        "alive") == 0;
+        alive += string_equal(field_text(json_array_get(status->nodes, i), "status.shoal.state"),
+                              "alive");
     output_plain(&cluster, field_text(status->gossip, "clusterId"));
     fprintf(out, "%sCluster %.8s%s: %zu node%s, %zu alive, as seen by ",
             output_tone(status->cli, TONE_BOLD), buf_text(&cluster),

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "output/table.h"
 #include "status.h"
@@ -12,7 +13,7 @@ unsigned long long status_count_gpus(json_t *resources)
 {
     unsigned long long count = 0;
     JSON_OBJECT_FOREACH (name, amount, resources)
-        if (strchr(name, '/') != NULL && strcmp(strchr(name, '/'), "/gpu") == 0)
+        if (strchr(name, '/') != NULL && string_equal(strchr(name, '/'), "/gpu"))
             count += strtoull(json_text(amount), NULL, 10);
     return count;
 }
@@ -36,7 +37,7 @@ void status_show_devices(const struct status *status)
     TABLE_COLUMNS(&table, "NAMESPACE", "POD", "NODE", "DEVICES");
     JSON_ARRAY_FOREACH (pod, status->pods) {
         const char *phase = field_text(pod, "status.phase");
-        if (strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0)
+        if (string_equal(phase, "Succeeded") || string_equal(phase, "Failed"))
             continue;
         JSON_ARRAY_FOREACH (container, field_at(pod, "status.initContainerStatuses"))
             if (field_at(container, "state.terminated") == NULL)

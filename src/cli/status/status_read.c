@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "quarantine.h"
@@ -111,9 +112,9 @@ static void take_report(struct status *status)
     JSON_ARRAY_FOREACH (item, json_object_get(status->report, "items")) {
         const json_t *details = json_object_get(item, "details");
         const char *severity = field_text(item, "severity");
-        struct problems *section = strcmp(severity, "note") == 0      ? &status->notes
-                                   : strcmp(severity, "warning") == 0 ? &status->warnings
-                                                                      : &status->problems;
+        struct problems *section = string_equal(severity, "note")      ? &status->notes
+                                   : string_equal(severity, "warning") ? &status->warnings
+                                                                       : &status->problems;
         JSON_ARRAY_FOREACH (detail, details)
             problems_add(section, detail);
     }

@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "client/past.h"
 #include "client/resource.h"
@@ -94,8 +95,8 @@ static const json_t *find_object(const struct top *top, const json_t *item)
     const char *name = field_text(item, "metadata.name");
     const char *namespace_name = field_text(item, "metadata.namespace");
     JSON_ARRAY_FOREACH (object, top->objects) {
-        if (strcmp(field_text(object, "metadata.name"), name) == 0 &&
-            strcmp(field_text(object, "metadata.namespace"), namespace_name) == 0)
+        if (string_equal(field_text(object, "metadata.name"), name) &&
+            string_equal(field_text(object, "metadata.namespace"), namespace_name))
             return object;
     }
     return NULL;
@@ -166,7 +167,7 @@ static void sort_rows(struct top *top)
     for (size_t i = 0; top->sort_by != NULL && i < top->rows_count; i++) {
         struct row *row = &top->rows[i];
         row->sort_key =
-            strcmp(top->sort_by, "cpu") == 0 ? row->used.cpu_milli : row->used.memory_bytes;
+            string_equal(top->sort_by, "cpu") ? row->used.cpu_milli : row->used.memory_bytes;
     }
     qsort(top->rows, top->rows_count, sizeof(top->rows[0]), compare);
 }

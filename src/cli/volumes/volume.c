@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
@@ -44,7 +45,7 @@ static int volumes_read(struct client *client, const char *namespace_name,
 static bool has_ended(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
-    return strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0;
+    return string_equal(phase, "Succeeded") || string_equal(phase, "Failed");
 }
 
 int volume_refuse_external(const json_t *claim, struct error *error)
@@ -62,10 +63,10 @@ bool volume_is_used(const json_t *claim, const json_t *pod)
     const char *name = field_text(claim, "metadata.name");
     bool found = false;
     JSON_ARRAY_FOREACH (volume, field_at(pod, "spec.volumes"))
-        found = found || strcmp(field_text(volume, "persistentVolumeClaim.claimName"), name) == 0;
+        found = found || string_equal(field_text(volume, "persistentVolumeClaim.claimName"), name);
     return found && !has_ended(pod) &&
-           strcmp(field_text(pod, "metadata.namespace"), field_text(claim, "metadata.namespace")) ==
-               0;
+           string_equal(field_text(pod, "metadata.namespace"),
+                        field_text(claim, "metadata.namespace"));
 }
 
 const json_t *volume_on_node(const json_t *nodes, const char *node, const char *name)
@@ -116,7 +117,7 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
             bool known = model_key_parse(field_text(volume, "claim"), &key);
             if ((filter != NULL && !filter(volume)) ||
                 (namespace_name != NULL && known &&
-                 strcmp(key.namespace_name, namespace_name) != 0))
+                 !string_equal(key.namespace_name, namespace_name)))
                 continue;
             json_array_append_new(
                 list,
@@ -139,8 +140,8 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
 static bool is_unbound(const json_t *volume)
 {
     const char *state = field_text(volume, "state");
-    return strcmp(state, "Orphaned") == 0 || strcmp(state, "Released") == 0 ||
-           strcmp(state, "Recovering") == 0;
+    return string_equal(state, "Orphaned") || string_equal(state, "Released") ||
+           string_equal(state, "Recovering");
 }
 
 json_t *volume_orphans(const json_t *nodes, const char *namespace_name)
@@ -327,7 +328,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     if (result == 0) {
         json_auto_t *json = describe(&volumes, namespace_name);
         if (output != NULL)
-            result = output_document(cli, json, strcmp(output, "yaml") == 0, &error);
+            result = output_document(cli, json, string_equal(output, "yaml"), &error);
         else
             print_all(cli, json, all, !cli_flag(arguments, "no-headers", false));
     }

@@ -45,8 +45,8 @@ static int find_orphan(struct adoption *adoption, const char *volume, const char
         return -1;
     json_auto_t *orphans = volume_orphans(nodes, NULL);
     JSON_ARRAY_FOREACH (orphan, orphans) {
-        if (strcmp(field_text(orphan, "volume"), volume) == 0 &&
-            (node == NULL || strcmp(field_text(orphan, "node"), node) == 0) && count++ == 0)
+        if (string_equal(field_text(orphan, "volume"), volume) &&
+            (node == NULL || string_equal(field_text(orphan, "node"), node)) && count++ == 0)
             adoption->orphan = json_incref(orphan);
     }
     if (count > 1)
@@ -143,7 +143,7 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_operands_count(arguments) != 2)
         return cli_usage_error(cli, arguments, "specify a volume and a PVC");
     adoption.claim = cli_operand(arguments, 1);
-    if (strncmp(adoption.claim, "pvc/", 4) == 0)
+    if (string_has_prefix(adoption.claim, "pvc/"))
         adoption.claim += 4;
     bool adopted = cli_connect(cli, arguments, &adoption.client, &error) == 0 &&
                    find_orphan(&adoption, cli_operand(arguments, 0), cli_value(arguments, "node"),

@@ -95,7 +95,7 @@ static int carry_out(struct failover *failover, struct error *error)
                              json_incref(failover->plan), &progress, error) < 0)
             return -1;
         bool is_done = field_true(progress, "done");
-        if (!is_done && strcmp(field_text(progress, "waitsFor"), waits_for) != 0) {
+        if (!is_done && !string_equal(field_text(progress, "waitsFor"), waits_for)) {
             TEXT_COPY(waits_for, field_text(progress, "waitsFor"));
             fprintf(failover->cli->io.err, "Waiting: %s\n", waits_for);
         }
@@ -126,7 +126,7 @@ static int run_failover(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one PVC");
     const char *claim = cli_operand(arguments, 0);
-    if (strncmp(claim, "pvc/", 4) == 0)
+    if (string_has_prefix(claim, "pvc/"))
         claim += 4;
     percent_append(&failover.path,
                    "/shoal/v1/volumes/failover?namespace=", resource_namespace(arguments));

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
@@ -212,7 +213,7 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
         if (volume_request(mover, &anywhere, "DELETE", "move", name_at(plan, i), &response,
                            &ignored) < 0)
             unknown = true;
-        else if (strcmp(field_text(response, "node"), plan->node) == 0)
+        else if (string_equal(field_text(response, "node"), plan->node))
             print_moved(mover, name_at(plan, i), plan->node);
         else
             stays = field_text(json_array_get(plan->claims, i), "status.shoal.node");
@@ -281,7 +282,7 @@ int volume_move(const struct volume_mover *mover, json_t *claim, const char *nod
 
 static bool is_on(const json_t *claim, const char *node)
 {
-    return strcmp(field_text(claim, "status.shoal.node"), node) == 0;
+    return string_equal(field_text(claim, "status.shoal.node"), node);
 }
 
 int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
@@ -335,7 +336,7 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
     const char *name = field_text(claim, "metadata.name");
     json_auto_t *response = NULL;
     int result = volume_request(mover, &plan, "DELETE", "move", name, &response, error);
-    if (result == 0 && strcmp(field_text(response, "node"), node) != 0)
+    if (result == 0 && !string_equal(field_text(response, "node"), node))
         result = error_set(error, ERROR_CONFLICT, "the PVC has just moved to %s: try again",
                            field_text(response, "node"));
     if (result == 0)
@@ -363,7 +364,7 @@ static int run_move(struct cli *cli, const struct cli_arguments *arguments)
     if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) < 0)
         return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     const char *name = cli_operand(arguments, 0), *node = cli_operand(arguments, 1);
-    if (strncmp(name, "pvc/", 4) == 0)
+    if (string_has_prefix(name, "pvc/"))
         name += 4;
     if (cli_connect(cli, arguments, &mover.client, &error) < 0)
         return cli_fail(cli, &error);

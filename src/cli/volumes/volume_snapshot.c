@@ -63,8 +63,8 @@ static bool has_failed(struct client *client, const json_t *claim, struct error 
     bool failed = false;
     for (size_t i = 0; i < json_array_size(events) && !failed; i++) {
         const json_t *event = json_array_get(events, i);
-        failed =
-            strcmp(field_text(event, "involvedObject.uid"), field_text(claim, "metadata.uid")) == 0;
+        failed = string_equal(field_text(event, "involvedObject.uid"),
+                              field_text(claim, "metadata.uid"));
         if (failed)
             error_set(error, ERROR_UNAVAILABLE, "%s", field_text(event, "message"));
     }
@@ -81,7 +81,7 @@ int volume_await_copy(struct client *client, const char *namespace_name, const c
         if (resource_get(client, &model_kind_persistentvolumeclaim, namespace_name, name, &claim,
                          error) < 0)
             return -1;
-        bound = strcmp(field_text(claim, "status.phase"), "Bound") == 0;
+        bound = string_equal(field_text(claim, "status.phase"), "Bound");
         bool failed = !bound && has_failed(client, claim, error);
         if (bound)
             break;
@@ -160,7 +160,7 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     snapshot.from = cli_value(arguments, "from");
     snapshot.claim = cli_operand(arguments, 0);
-    if (strncmp(snapshot.claim, "pvc/", 4) == 0)
+    if (string_has_prefix(snapshot.claim, "pvc/"))
         snapshot.claim += 4;
     if (count == 2)
         TEXT_COPY(snapshot.name, cli_operand(arguments, 1));

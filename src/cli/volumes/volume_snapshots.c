@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "cli_internal.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -39,7 +40,7 @@ static int fetch_list(struct client *client, const char *namespace_name, const c
 {
     buf_auto_t path = BUF_INIT;
     percent_append(&path, "/shoal/v1/volumes/snapshots?namespace=", namespace_name);
-    percent_append(&path, "&name=", strncmp(name, "pvc/", 4) == 0 ? name + 4 : name);
+    percent_append(&path, "&name=", string_has_prefix(name, "pvc/") ? name + 4 : name);
     return client_get(client, buf_text(&path), ret_list, error);
 }
 
@@ -57,7 +58,7 @@ static int run_snapshots(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     int result = 0;
     if (output != NULL)
-        result = output_document(cli, list, strcmp(output, "yaml") == 0, &error);
+        result = output_document(cli, list, string_equal(output, "yaml"), &error);
     else if (json_array_size(field_at(list, "items")) > 0)
         print_items(cli, field_at(list, "items"), !cli_flag(arguments, "no-headers", false));
     else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
@@ -83,8 +84,8 @@ int volume_await_discardable(struct client *client, const char *node, const char
         if (client_get(client, "/shoal/v1/volumes", &nodes, error) < 0)
             return -1;
         const json_t *found = volume_on_node(nodes, node, volume);
-        bool ready = strcmp(field_text(found, "state"), "Bound") == 0 &&
-                     strcmp(field_text(found, "reclaimPolicy"), "Delete") == 0;
+        bool ready = string_equal(field_text(found, "state"), "Bound") &&
+                     string_equal(field_text(found, "reclaimPolicy"), "Delete");
         if (ready)
             return 0;
         if (client_now_ms(client) >= until_ms)

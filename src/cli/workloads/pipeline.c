@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
@@ -76,7 +77,7 @@ static int await_completion(struct cli *cli, const struct cli_arguments *argumen
     }
     if (result == 0)
         pipeline_print_steps(cli, *run, NULL);
-    if (result == 0 && strcmp(field_text(*run, "status.phase"), "Succeeded") != 0)
+    if (result == 0 && !string_equal(field_text(*run, "status.phase"), "Succeeded"))
         result = error_set(error, ERROR_INVALID, "%s", field_text(*run, "status.message"));
     return result;
 }

@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "client/patch.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -174,8 +175,9 @@ static void print_table(struct cli *cli, const json_t *revisions)
                                         cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%lld",
                    (long long)field_number(revision, "status.replicas", 0));
-        table_cell(&table, rollout != NULL && strcmp(rollout, "failed") == 0 ? TONE_BAD : TONE_NONE,
-                   "%s", rollout != NULL ? rollout : "<none>");
+        table_cell(&table,
+                   rollout != NULL && string_equal(rollout, "failed") ? TONE_BAD : TONE_NONE, "%s",
+                   rollout != NULL ? rollout : "<none>");
         table_cell(&table, TONE_NONE, "%s", buf_text(&images));
         table_cell(&table, TONE_NONE, "%s", cause != NULL ? cause : "<none>");
     }

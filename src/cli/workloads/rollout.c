@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/text.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -84,7 +85,7 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
         (long long)field_number(workload, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (kept > wanted)
         kept = wanted;
-    if (strcmp(field_text(workload, "spec.updateStrategy.type"), "OnDelete") == 0)
+    if (string_equal(field_text(workload, "spec.updateStrategy.type"), "OnDelete"))
         return false; /* With OnDelete, there is no rollout to wait for. */
     buf_clear(text);
     buf_printf(text, "Waiting for %s to finish: ", title);
@@ -118,7 +119,7 @@ int rollout_check_progress(const json_t *workload, const char *title, struct err
 {
     const json_t *progressing =
         field_find(field_at(workload, "status.conditions"), "type", "Progressing");
-    if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") != 0)
+    if (!string_equal(field_text(progressing, "reason"), "ProgressDeadlineExceeded"))
         return 0;
     return error_set(error, ERROR_TIMEOUT, "the rollout of %s failed: %s", title,
                      field_text(progressing, "message"));
@@ -140,7 +141,7 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
         bool again = result == 0 && waits_for(workload, buf_text(&title), &text);
         if (result == 0 && !again)
             fprintf(cli->io.out, "%s successfully rolled out\n", buf_text(&title));
-        else if (result == 0 && strcmp(buf_text(&text), buf_text(&printed)) != 0)
+        else if (result == 0 && !string_equal(buf_text(&text), buf_text(&printed)))
             fprintf(cli->io.out, "%s\n", buf_text(&text));
         (void)fflush(cli->io.out);
         if (!again || !wait)

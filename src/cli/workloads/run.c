@@ -106,9 +106,9 @@ static int add_port(json_t *ports, const char *text, struct error *error)
     char *end = NULL;
     long host = strtol(text, &end, 10);
     long port = *end == ':' ? strtol(end + 1, &end, 10) : 0;
-    const char *protocol = strcmp(end, "/udp") == 0 ? "UDP" : "TCP";
+    const char *protocol = string_equal(end, "/udp") ? "UDP" : "TCP";
     if (host < 1 || host > 65535 || port < 1 || port > 65535 ||
-        (*end != '\0' && strcmp(end, "/tcp") != 0 && strcmp(end, "/udp") != 0))
+        (*end != '\0' && !string_equal(end, "/tcp") && !string_equal(end, "/udp")))
         return error_set(error, ERROR_INVALID,
                          "--publish must be HOST:PORT, such as 8080:80, not '%.60s'", text);
     return json_array_append_new(ports, json_pack("{s:I, s:I, s:s}", "hostPort", (json_int_t)host,
@@ -164,7 +164,7 @@ static int add_resources(const struct cli_arguments *arguments, json_t *pod, str
         json_auto_t *name = json_sprintf("run-volume-%zu", i);
         const char *text = json_text(value);
         const size_t length = strcspn(text, ":/");
-        if (strncmp(text + length, ":/", 2) != 0 || strchr(text + length + 1, ':') != NULL)
+        if (!string_has_prefix(text + length, ":/") || strchr(text + length + 1, ':') != NULL)
             return error_set(error, ERROR_INVALID,
                              "--volume must be PVC:PATH, such as data:/data, not '%.100s'", text);
         run_mount(pod, json_text(name), text + length + 1, "persistentVolumeClaim",
@@ -256,16 +256,16 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
         const json_t *ended = field_at(status, "state.terminated");
         const char *reason = field_text(ended, "reason");
         const char *message = field_text(ended, "message");
-        bool failed = strcmp(field_text(pod, "status.phase"), "Failed") == 0;
+        bool failed = string_equal(field_text(pod, "status.phase"), "Failed");
         const int code = (int)field_number(ended, "exitCode", RUN_CODE_NOT_RUN);
         /* The pod was evicted, or its node failed, so the code is not the command's result. */
-        const bool is_interrupted = failed && (code == 0 || strcmp(reason, "NodeLost") == 0 ||
-                                               strcmp(reason, "ContainerStatusUnknown") == 0);
+        const bool is_interrupted = failed && (code == 0 || string_equal(reason, "NodeLost") ||
+                                               string_equal(reason, "ContainerStatusUnknown"));
         if (is_interrupted)
             message = field_text(pod, "status.message");
         if (ended != NULL || failed)
             *ret_code = is_interrupted ? RUN_CODE_NOT_RUN : code;
-        if (failed && (ended == NULL || strcmp(reason, "Error") != 0))
+        if (failed && (ended == NULL || !string_equal(reason, "Error")))
             fprintf(running->pod.cli->io.err, "shoal: %s\n",
                     message[0] != '\0'  ? message
                     : reason[0] != '\0' ? reason
@@ -384,10 +384,10 @@ int cli_run_on_node(struct cli *cli, const struct cli_arguments *arguments, json
 static const char *find_misplaced(const struct cli_arguments *arguments, const char *mode)
 {
     const struct cli_option *option = options;
-    while (strcmp(option->name, mode) != 0)
+    while (!string_equal(option->name, mode))
         option++;
-    while ((++option)->name != NULL && strcmp(option->name, "service") != 0)
-        if (cli_values_count(arguments, option->name) > 0 && strcmp(option->name, "yes") != 0)
+    while ((++option)->name != NULL && !string_equal(option->name, "service"))
+        if (cli_values_count(arguments, option->name) > 0 && !string_equal(option->name, "yes"))
             return option->name;
     return NULL;
 }
@@ -426,7 +426,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                                find_misplaced(arguments, "image"));
     if (cli_operands_count(arguments) == 0)
         return cli_usage_error(cli, arguments, "specify %s", is_service ? "a service" : "an image");
-    if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
+    if (cli_operands_count(arguments) > 1 &&
+        string_has_prefix(cli_operand(arguments, 1), "--image"))
         return cli_usage_error(cli, arguments,
                                "the image is the first argument, not an option: shoal run --name "
                                "%.100s IMAGE [ARGUMENT...]",

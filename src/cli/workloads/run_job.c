@@ -12,6 +12,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "client/resource.h"
 #include "images/upload.h"
 #include "model/admission/pod_security.h"
@@ -127,7 +128,7 @@ static json_t *job_of(struct job_run *job, json_t *pod)
     const char *gpus = cli_value(job->arguments, "gpus"), *name = buf_text(&job->name);
     json_t *spec = field_at(pod, "spec"), *annotations = json_object();
     default_variable(pod, "PYTHONUNBUFFERED", "1");
-    if (gpus != NULL && strcmp(gpus, "0") != 0)
+    if (gpus != NULL && !string_equal(gpus, "0"))
         default_variable(pod, "PET_NPROC_PER_NODE", gpus);
     if (field_find(field_at(main_container(pod), "volumeMounts"), "mountPath", RESULTS) == NULL)
         add_results(job, pod, annotations);
@@ -159,7 +160,7 @@ static int check_upload_directory(const struct cli *cli, struct error *error)
     MEM_AUTO char *here = realpath(".", NULL),
                   *real_home = realpath(home != NULL ? home : "/", NULL);
     if (here != NULL &&
-        (strcmp(here, "/") == 0 || (real_home != NULL && strcmp(here, real_home) == 0)))
+        (string_equal(here, "/") || (real_home != NULL && string_equal(here, real_home))))
         return error_set(error, ERROR_INVALID,
                          "%s may have private keys, and is not sent; change to the project's "
                          "directory, or pass --no-upload",
@@ -264,7 +265,7 @@ static void show_waiting(struct job_run *job)
     output_plain(
         &reason,
         field_text(entry != NULL ? entry : json_array_get(field_at(why, "slots"), 0), "reason"));
-    if (reason.size_bytes == 0 || strcmp(buf_text(&reason), buf_text(&job->reason)) == 0)
+    if (reason.size_bytes == 0 || string_equal(buf_text(&reason), buf_text(&job->reason)))
         return;
     fprintf(job->cli->io.err, "Waiting: %s\n", buf_text(&reason));
     buf_clear(&job->reason);
@@ -276,7 +277,7 @@ static void note_failure(struct job_run *job, const json_t *pod, json_t *ended)
 {
     if (field_number(ended, "exitCode", 0) == 0 ||
         field_at(pod, "metadata.deletionTimestamp") != NULL ||
-        strcmp(field_condition(pod, "DisruptionTarget"), "True") == 0 ||
+        string_equal(field_condition(pod, "DisruptionTarget"), "True") ||
         (job->failure != NULL &&
          strcmp(field_text(ended, "finishedAt"), field_text(job->failure, "finishedAt")) >= 0))
         return;
@@ -339,7 +340,7 @@ static int report_failure(const struct job_run *job, const json_t *live)
                               ? job->failure
                               : field_find(field_at(live, "status.conditions"), "type", "Failed");
     const int64_t code = field_number(cause, "exitCode", 0);
-    if (strcmp(field_text(cause, "reason"), "Error") == 0) /* Its message repeats the log. */
+    if (string_equal(field_text(cause, "reason"), "Error")) /* Its message repeats the log. */
         buf_printf(&text, "exit code %lld", (long long)code);
     else
         output_plain(&text, field_text(cause, field_text(cause, "message")[0] != '\0' ? "message"
@@ -364,8 +365,8 @@ static int await_job(struct job_run *job, struct log_merge *merge, struct error 
             continue;
         }
         give_up_ms = UINT64_MAX;
-        const bool has_failed = strcmp(field_condition(live, "Failed"), "True") == 0;
-        if (has_failed || strcmp(field_condition(live, "Complete"), "True") == 0) {
+        const bool has_failed = string_equal(field_condition(live, "Failed"), "True");
+        if (has_failed || string_equal(field_condition(live, "Complete"), "True")) {
             log_merge_run(merge, LAST_LINES_MS);
             return has_failed ? report_failure(job, live) : 0;
         }

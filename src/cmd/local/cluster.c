@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/docker_rules.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "firewalls.h"
 #include "local.h"
@@ -44,7 +45,7 @@ static bool sees_ready(int observer, int node)
     query_node(observer, local_format("get node %s -o json", local_node_name(node).text).text,
                &output);
     json_auto_t *object = json_loads(buf_text(&output), 0, NULL);
-    return strcmp(field_condition(object, "Ready"), "True") == 0;
+    return string_equal(field_condition(object, "Ready"), "True");
 }
 
 /* Prints the log, because a new cluster that fails to start is deleted. */
@@ -95,7 +96,7 @@ static int share_memory(const struct local *local, struct error *error)
     const struct local_string capacity =
         local_format("memory=%dMi", (int)(total_mib * MEMORY_PERCENT / 100) / local->nodes_count);
     file_read_string(AT_FDCWD, LOCAL_CAPACITY, previous, sizeof(previous));
-    if (strcmp(previous, capacity.text) == 0)
+    if (string_equal(previous, capacity.text))
         return 0;
     if (installation_write(LOCAL_CAPACITY, capacity.text, strlen(capacity.text), 0600, error) < 0)
         return -1;

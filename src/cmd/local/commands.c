@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/text.h"
 #include "cmd_internal.h"
 #include "installation.h"
 #include "local.h"
@@ -271,7 +272,7 @@ static int find_node(const struct call *call, struct error *error)
     if (require_running(&call->local, error) < 0)
         return -1;
     for (int node = 1; node <= call->local.nodes_count; node++)
-        if (strcmp(name, local_node_name(node).text) == 0)
+        if (string_equal(name, local_node_name(node).text))
             return node;
     return error_set(error, ERROR_INVALID, "specify one node, from node-1 to node-%d",
                      call->local.nodes_count);

@@ -11,7 +11,7 @@
 
 #include "agent/agent.h"
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "installation.h"
 #include "local.h"
 #include "network/local_network.h"

@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "records.h"
 #include "schedule.h"
@@ -36,7 +37,7 @@ struct call {
 
 static bool has_status(const json_t *resource, const char *status)
 {
-    return strcmp(field_text(resource, "status"), status) == 0;
+    return string_equal(field_text(resource, "status"), status);
 }
 
 static wall_ms_t now_of(const struct call *call)
@@ -174,7 +175,7 @@ static int take_record(struct call *call, const char *host, const json_t *challe
                               json_pack("{s:s, s:o, s:s}", "host", host, "keyAuthorization",
                                         key_authorization_of(call, challenge), "state",
                                         RECORD_WANTED));
-    } else if (strcmp(field_text(record, "state"), RECORD_PUBLISHED) == 0) {
+    } else if (string_equal(field_text(record, "state"), RECORD_PUBLISHED)) {
         if (answer_challenge(call, host, challenge, error) < 0)
             return -1;
         json_object_set_new(record, "state", json_string(RECORD_ANSWERED));
@@ -190,7 +191,7 @@ static int take_challenge(struct call *call, const char *host, const json_t *cha
     const char *token = field_text(challenge, "token");
     const struct kube_acme_challenge *published =
         KUBE_FIND(call->before->status->challenges, host, host);
-    bool is_published = published != NULL && strcmp(published->token, token) == 0;
+    bool is_published = published != NULL && string_equal(published->token, token);
     if (!is_published)
         call->wait_ms = PUBLISH_MS;
     else if (!published->answered && answer_challenge(call, host, challenge, error) < 0)

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -57,7 +56,7 @@ static void add(struct certificates *certificates, const char *namespace_name, c
     char key[sizeof(struct acme_subject)];
     TEXT_FORMAT(key, "%s/%s/%s", namespace_name, ingress, secret);
     struct certificate *certificate = first_from(certificates, key);
-    if (certificate == NULL || strcmp(certificate->key, key) != 0) {
+    if (certificate == NULL || !string_equal(certificate->key, key)) {
         certificate = MEM_NEW(struct certificate);
         struct acme_subject *subject = &certificate->subject;
         certificate->key = mem_strdup(key);
@@ -98,7 +97,7 @@ static void add_secrets(struct certificates *certificates, const struct services
     for (size_t i = 0; i < ingress.certificates_count; i++) {
         const struct model_ingress_certificate *entry = &ingress.certificates[i];
         if (model_may_be_name(&model_kind_secret, entry->secret) &&
-            strcmp(entry->secret_namespace, ingress.namespace_name) == 0)
+            string_equal(entry->secret_namespace, ingress.namespace_name))
             add(certificates, ingress.namespace_name, ingress.name, entry->secret);
     }
     model_ingress_fini(&ingress);
@@ -116,7 +115,7 @@ static void mark_in_namespace(struct certificates *certificates, const char *nam
     TEXT_FORMAT(prefix, "%s/%s%s", namespace_name, ingress, ingress[0] != '\0' ? "/" : "");
     FOREACH_WITH_PREFIX(certificate, certificates, prefix)
     {
-        if (secret[0] == '\0' || strcmp(certificate->subject.secret, secret) == 0)
+        if (secret[0] == '\0' || string_equal(certificate->subject.secret, secret))
             mark(certificates, certificate);
     }
 }
@@ -165,7 +164,7 @@ void acme_object_changed(struct certificates *certificates, const struct store *
                            : kind == MODEL_GATEWAY_CLASS ? SETTING
                                                          : roles[parsed.kind];
     certificates->now_boot_ms = now_boot_ms;
-    if (role == SECRET && strcmp(parsed.namespace_name, MODEL_ACME_SECRETS_NAMESPACE) == 0)
+    if (role == SECRET && string_equal(parsed.namespace_name, MODEL_ACME_SECRETS_NAMESPACE))
         acme_all_changed(certificates, now_boot_ms); /* An issuer may name it. */
     else if (role == SECRET)
         mark_in_namespace(certificates, parsed.namespace_name, "", parsed.name);
@@ -238,7 +237,7 @@ static struct certificate_task *find_task(struct certificates *certificates,
         struct certificate_task *task = &certificates->tasks[i];
         if (task->certificate == NULL)
             free_task = task;
-        else if (strcmp(task->certificate->order_key, certificate->order_key) == 0)
+        else if (string_equal(task->certificate->order_key, certificate->order_key))
             return NULL;
     }
     return free_task;

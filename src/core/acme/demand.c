@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "records.h"
 #include "service/ingress.h"
@@ -52,8 +52,8 @@ static bool collect_hosts(const struct model_ingress *ingress, const char *secre
     bool is_named = false, uses_rules = false;
     for (size_t i = 0; i < ingress->certificates_count; i++) {
         const struct model_ingress_certificate *entry = &ingress->certificates[i];
-        if (strcmp(entry->secret, secret) != 0 ||
-            strcmp(entry->secret_namespace, ingress->namespace_name) != 0)
+        if (!string_equal(entry->secret, secret) ||
+            !string_equal(entry->secret_namespace, ingress->namespace_name))
             continue;
         is_named = true;
         uses_rules = uses_rules || entry->hosts_count == 0;
@@ -77,7 +77,7 @@ static int check_hosts(const struct services *services, const char *namespace_na
         const char *owner = services_host_owner(services, host);
         if (owner == NULL)
             return error_set(error, ERROR_INVALID, "%s has no rule; add one to the Ingress", host);
-        if (strcmp(owner, namespace_name) != 0)
+        if (!string_equal(owner, namespace_name))
             return error_set(error, ERROR_DENIED, "%s belongs to the namespace %s", host, owner);
     }
     return 0;

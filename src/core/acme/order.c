@@ -112,7 +112,7 @@ bool acme_order_subject(const struct store_object *order, struct acme_subject *r
 
 bool order_is(const struct kube_acme_order *order, const char *state)
 {
-    return strcmp(order->status->state, state) == 0;
+    return string_equal(order->status->state, state);
 }
 
 wall_ms_t order_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
@@ -130,7 +130,7 @@ wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64
 {
     char current[FINGERPRINT_BYTES];
     const char *failed = status->revision;
-    bool was_edited = failed[0] != '\0' && strcmp(failed, acme_hex(revision, current)) != 0;
+    bool was_edited = failed[0] != '\0' && !string_equal(failed, acme_hex(revision, current));
     return order_time(was_edited ? status->earliest_attempt_wall_ms : status->next_attempt_wall_ms,
                       now_wall_ms);
 }
@@ -142,14 +142,14 @@ void acme_each_challenge(const struct store *store, const struct services *servi
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct kube_acme_order *order =
         KUBE_OF(acme_order, store_object(store, acme_order_key(namespace_name, secret, key)));
-    if (strcmp(order->spec->ingress, ingress) != 0)
+    if (!string_equal(order->spec->ingress, ingress))
         return;
     for (size_t i = 0; i < order->status->challenges.count && i < ACME_HOSTS_MAX; i++) {
         const struct kube_acme_challenge *challenge = order->status->challenges.items[i];
         const char *host = challenge->host, *token = challenge->token;
         const char *response = challenge->key_authorization;
         const char *owner = services_host_owner(services, host);
-        if (owner != NULL && strcmp(owner, namespace_name) == 0 &&
+        if (owner != NULL && string_equal(owner, namespace_name) &&
             strlen(token) <= ACME_TOKEN_BYTES_MAX && strlen(response) <= 2 * ACME_TOKEN_BYTES_MAX)
             visit(context, host, token, response);
     }

@@ -65,11 +65,11 @@ bool planner_order_fits(const struct planner *planner)
     json_auto_t *dns01 = slice_parse(spec->dns01->json);
     size_t count = 0;
     KUBE_FOREACH (host, spec->hosts)
-        if (strcmp(host, json_text(json_array_get(demand->hosts, count++))) != 0)
+        if (!string_equal(host, json_text(json_array_get(demand->hosts, count++))))
             return false;
     return count == json_array_size(demand->hosts) &&
            (dns01 == demand->dns01 || json_equal(dns01, demand->dns01)) &&
-           strcmp(spec->account, demand->account) == 0;
+           string_equal(spec->account, demand->account);
 }
 
 /* Reads and decrypts the object whose key is set. */
@@ -163,8 +163,8 @@ static const char *secret_annotation(const struct planner *planner, const char *
 static bool may_write_secret(const struct planner *planner)
 {
     return planner->secret.json == NULL ||
-           (strcmp(secret_annotation(planner, MODEL_ANNOTATION_ACME_FINGERPRINT),
-                   planner->fingerprint) == 0 &&
+           (string_equal(secret_annotation(planner, MODEL_ANNOTATION_ACME_FINGERPRINT),
+                         planner->fingerprint) &&
             !KUBE_OF(secret, planner->secret.object)->immutable);
 }
 
@@ -173,10 +173,10 @@ static bool may_write_secret(const struct planner *planner)
 static bool has_other_issuer(const struct planner *planner)
 {
     const char *server = secret_annotation(planner, MODEL_ANNOTATION_ACME_SERVER);
-    if (planner->demand.issuer_owner == NULL && strcmp(server, MODEL_ACME_LETS_ENCRYPT) != 0 &&
-        strcmp(server, MODEL_ACME_LETS_ENCRYPT_STAGING) != 0)
+    if (planner->demand.issuer_owner == NULL && !string_equal(server, MODEL_ACME_LETS_ENCRYPT) &&
+        !string_equal(server, MODEL_ACME_LETS_ENCRYPT_STAGING))
         return false;
-    return strcmp(server, planner->demand.server) != 0;
+    return !string_equal(server, planner->demand.server);
 }
 
 /* Returns when the Secret needs a new certificate. */
@@ -191,11 +191,11 @@ static wall_ms_t due_time(const struct planner *planner)
         !planner->node->host->crypto->covers(buf_text(&planner->chain), hosts, count))
         return 0;
     /* A node whose clock is behind must not abandon a renewal that its predecessor began. */
-    if (planner_order_fits(planner) && strcmp(order->status->replaces, planner->fingerprint) == 0)
+    if (planner_order_fits(planner) && string_equal(order->status->replaces, planner->fingerprint))
         return 0;
     wall_ms_t due_wall_ms = schedule_renewal(planner->validity, &planner->demand.request);
     wall_ms_t renewable_wall_ms = 0;
-    if (strcmp(order->status->fingerprint, planner->fingerprint) == 0)
+    if (string_equal(order->status->fingerprint, planner->fingerprint))
         renewable_wall_ms = order->status->renewable_wall_ms;
     return due_wall_ms > renewable_wall_ms ? due_wall_ms : renewable_wall_ms;
 }
@@ -231,7 +231,7 @@ static void install(struct planner *planner, wall_ms_t end_wall_ms)
 
 static bool is_own_order(const struct planner *planner)
 {
-    return strcmp(planner->ordered->spec->ingress, planner->subject->ingress) == 0;
+    return string_equal(planner->ordered->spec->ingress, planner->subject->ingress);
 }
 
 /* Records that the Secret has a good certificate, which also removes the order's key. */
@@ -246,7 +246,7 @@ static void settle(struct planner *planner, bool is_installed)
                                    planner->demand.dns01);
     /* What a certificate has earned outlasts a new account, a new Ingress and fewer hosts. */
     json_t *status =
-        strcmp(old->fingerprint, planner->fingerprint) == 0
+        string_equal(old->fingerprint, planner->fingerprint)
             ? slice_parse(old->json)
             : json_pack("{s:s, s:s}", "state", ORDER_VALID, "fingerprint", planner->fingerprint);
     json_object_set_new(order, "status", status);
@@ -328,7 +328,7 @@ static void maintain(struct planner *planner)
     wall_ms_t due_wall_ms = due_time(planner);
     bool is_installed =
         order_is(order, ORDER_ISSUED) &&
-        strcmp(acme_fingerprint(order->status->chain, issued), planner->fingerprint) == 0;
+        string_equal(acme_fingerprint(order->status->chain, issued), planner->fingerprint);
     if (!is_installed && planner->node->view->now.wall_ms >= due_wall_ms) {
         obtain(planner);
         return;

@@ -2,6 +2,7 @@
  * budgets, and record the intent together with the certificate's key. */
 #include <string.h>
 
+#include "base/text.h"
 #include "model/units/timestamp.h"
 #include "planner.h"
 
@@ -26,7 +27,7 @@ static bool is_renewal(const struct planner *planner)
     const struct kube_acme_order *order = planner->ordered;
     const wall_ms_t renewable_wall_ms = order->status->renewable_wall_ms;
     return planner_order_fits(planner) && order_is(order, ORDER_VALID) &&
-           strcmp(order->status->server, planner->demand.server) == 0 && renewable_wall_ms != 0 &&
+           string_equal(order->status->server, planner->demand.server) && renewable_wall_ms != 0 &&
            planner->node->view->now.wall_ms >= renewable_wall_ms;
 }
 
@@ -51,7 +52,7 @@ static bool charge(struct planner *planner, const struct budget *budget)
     struct bucket bucket = {.limit = budget->limit, .period_ms = budget->period_ms};
     json_auto_t *changes = json_object();
     KUBE_FOREACH (stored, budget->buckets) {
-        if (strcmp(stored.key, namespace_name) == 0) {
+        if (string_equal(stored.key, namespace_name)) {
             bucket.full_wall_ms = stored.value->full_wall_ms;
             bucket.previous_limit = stored.value->limit;
         } else if (stored.value->full_wall_ms <= now_wall_ms) {

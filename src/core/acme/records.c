@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "service/ingress.h"
 
@@ -104,7 +105,7 @@ int records_publish(const struct acme_step *step, const struct acme_transport *t
     int result = 0;
     KUBE_FOREACH (record, order->status->records) {
         json_t *next = slice_parse(record->json);
-        if (result == 0 && strcmp(record->state, RECORD_WANTED) == 0 &&
+        if (result == 0 && string_equal(record->state, RECORD_WANTED) &&
             (result = change_record(step, transport, record, error)) == 0)
             json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
         json_array_append_new(records, next);

@@ -54,7 +54,7 @@ static bool parse_http_date(const char *text, wall_ms_t *ret_wall_ms)
     static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
     char timestamp[TIMESTAMP_TEXT_BYTES_MAX];
     unsigned month = 0;
-    if (strlen(text) != 29 || strcmp(text + 25, " GMT") != 0)
+    if (strlen(text) != 29 || !string_equal(text + 25, " GMT"))
         return false;
     while (month < 12 && strncmp(text + 8, &months[3 * month], 3) != 0)
         month++;

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "schedule.h"
@@ -69,16 +69,16 @@ static int check_status(struct session *session, struct error *error)
         return 0;
     json_auto_t *problem = parse_body(session);
     const char *type = problem_type(problem);
-    bool is_limited = status == 429 || strcmp(type, "rateLimited") == 0;
+    bool is_limited = status == 429 || string_equal(type, "rateLimited");
     enum error_code code = ERROR_UNAVAILABLE;
     if (is_limited && session->response.retry_after.size_bytes == 0)
         session->retry_wall_ms =
             session->transport->now(session->transport->context) + RATE_LIMIT_MS;
-    if (strcmp(type, "badNonce") == 0)
+    if (string_equal(type, "badNonce"))
         code = ERROR_CONFLICT;
     /* An order is "not ready" if a predecessor's request has just finalized it. */
     else if (status / 100 == 4 && status != 408 && !is_limited &&
-             strcmp(type, "orderNotReady") != 0)
+             !string_equal(type, "orderNotReady"))
         code = ERROR_DENIED;
     (void)acme_problem(problem, code, error);
     return error_prefix(error, "the CA responded with status %d", status);

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "alerts_internal.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"

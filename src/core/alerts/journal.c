@@ -11,6 +11,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_writer.h"
 
 #define ID_DIGITS 16
@@ -59,7 +60,7 @@ uint64_t journal_fingerprint(const struct store *store, uint64_t receiver, uint6
     uint64_t hash = 1;
     (void)journal_key(receiver, self, own_key);
     STORE_OBJECTS_FOREACH (journal, store, prefix_of(receiver, prefix))
-        if (strcmp(journal->key, own_key) != 0)
+        if (!string_equal(journal->key, own_key))
             hash = hash64_pair(hash, journal->version.hlc);
     return hash;
 }

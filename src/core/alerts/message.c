@@ -4,6 +4,7 @@
 #include "alerts_internal.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 
@@ -55,9 +56,9 @@ static json_t *slack_item(const struct message *message, const struct alert *ale
     const struct alert_text *text = &alert->text;
     buf_auto_t line = BUF_INIT;
     buf_printf(&line, "*%s* `",
-               event == ALERT_END                       ? "Resolved"
-               : strcmp(text->severity, "warning") == 0 ? "Warning"
-                                                        : "Problem");
+               event == ALERT_END                        ? "Resolved"
+               : string_equal(text->severity, "warning") ? "Warning"
+                                                         : "Problem");
     append_escaped(&line, text->key, true);
     buf_append_text(&line, "`");
     if (event != ALERT_END) {
@@ -87,7 +88,7 @@ static json_t *alertmanager_item(const struct message *message, const struct ale
     json_t *item =
         json_pack("{s:{s:s, s:s, s:s, s:s, s:s*}, s:{s:s, s:s}}", "labels", "alertname",
                   text->reason, "key", text->key, "cluster", message->cluster_id, "severity",
-                  strcmp(text->severity, "error") == 0 ? "critical" : text->severity, "namespace",
+                  string_equal(text->severity, "error") ? "critical" : text->severity, "namespace",
                   text->namespace_name[0] != '\0' ? text->namespace_name : NULL, "annotations",
                   "summary", text->summary, "description", text->hint);
     /* An earlier sender's clock may have been ahead, and an end before the start is rejected. */

@@ -99,7 +99,7 @@ struct update {
 static struct overflow *find_overflow(const struct update *update, const char *key)
 {
     for (size_t i = 0; i < update->overflows_count; i++)
-        if (strcmp(update->overflows[i].key, key) == 0)
+        if (string_equal(update->overflows[i].key, key))
             return &update->overflows[i];
     return NULL;
 }
@@ -117,7 +117,7 @@ static const char *group_of(const struct alert_text *text)
 
 static bool is_overflow(const struct alert_text *text)
 {
-    return strcmp(text->reason, OVERFLOW_REASON) == 0;
+    return string_equal(text->reason, OVERFLOW_REASON);
 }
 
 static void increment(json_t *counts, const char *key)
@@ -136,7 +136,7 @@ static void charge(struct update *update, const struct alert_text *text)
 static bool fits_pool(const struct update *update, const struct alert_text *text)
 {
     return update->pool_counts[is_of_tenant(text)] < POOL_ALERTS_MAX ||
-           strcmp(text->reason, ALERTS_REASON_NODE_DOWN) == 0;
+           string_equal(text->reason, ALERTS_REASON_NODE_DOWN);
 }
 
 static bool fits_group(const struct update *update, const struct alert_text *text)

@@ -3,6 +3,7 @@
 
 #include "alerts_internal.h"
 #include "base/array.h"
+#include "base/text.h"
 
 bool alerts_format_find(const char *name, enum alerts_format *ret_format)
 {
@@ -10,7 +11,7 @@ bool alerts_format_find(const char *name, enum alerts_format *ret_format)
                                         [ALERTS_SLACK] = "slack",
                                         [ALERTS_ALERTMANAGER] = "alertmanager"};
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
-        if (strcmp(names[i], name) == 0) {
+        if (string_equal(names[i], name)) {
             *ret_format = (enum alerts_format)i;
             return true;
         }

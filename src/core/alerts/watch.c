@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "alerts_internal.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 
 #define TEXT_BYTES_MAX 512
@@ -118,7 +118,7 @@ static void drop_ended(struct watch *watch, boot_ms_t now_boot_ms)
         next = RB_NEXT(sightings, NULL, at);
         if (at->is_present)
             continue;
-        if (kept != NULL && strcmp(kept->text.namespace_name, at->text.namespace_name) != 0)
+        if (kept != NULL && !string_equal(kept->text.namespace_name, at->text.namespace_name))
             absent_count = 0;
         if (has_lapsed(at, now_boot_ms) || absent_count++ >= ABSENT_MAX)
             drop(watch, at);

@@ -184,7 +184,7 @@ static void on_written(void *user, struct instant now, enum error_code code, con
 static struct status_write *find_write(struct gateways *gateways, const char *key)
 {
     for (size_t i = 0; i < WRITES_MAX; i++)
-        if (strcmp(gateways->writes[i].key, key) == 0)
+        if (string_equal(gateways->writes[i].key, key))
             return &gateways->writes[i];
     return NULL;
 }

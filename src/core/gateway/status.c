@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 
@@ -43,7 +44,7 @@ static void put_condition(const struct conditions *conditions, const char *type,
     json_t *condition = json_pack("{s:s, s:s, s:s, s:s, s:I}", "type", type, "status", status,
                                   "reason", why.reason, "message", buf_text(&message),
                                   "observedGeneration", (json_int_t)conditions->input->generation);
-    if (strcmp(field_text(old, "status"), status) != 0 ||
+    if (!string_equal(field_text(old, "status"), status) ||
         json_object_set(condition, "lastTransitionTime",
                         json_object_get(old, "lastTransitionTime")) < 0)
         field_set_time(condition, "lastTransitionTime", conditions->input->now_wall_ms);
@@ -212,7 +213,7 @@ static json_t *parent_ref_json(const struct model_gateway_object *route,
 
 static bool is_own_parent(const json_t *parent)
 {
-    return strcmp(field_text(parent, "controllerName"), MODEL_GATEWAY_CONTROLLER) == 0;
+    return string_equal(field_text(parent, "controllerName"), MODEL_GATEWAY_CONTROLLER);
 }
 
 static const json_t *find_own_parent(const json_t *parents, const json_t *ref)

@@ -50,7 +50,7 @@ void place_allocator_init(struct place_allocator *allocator, const struct wire_r
 static size_t ensure_device(struct place_allocator *allocator, const char *name)
 {
     size_t at = 0;
-    while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
+    while (at < allocator->devices_count && !string_equal(allocator->devices[at].name, name))
         at++;
     if (at == allocator->devices_count && at < PLACE_DEVICES_MAX)
         snprintf(allocator->devices[allocator->devices_count++].name, PLACE_DEVICE_NAME_MAX, "%s",
@@ -100,7 +100,7 @@ static const struct place_device *device_of(const struct place_allocator *alloca
                                             const char *name)
 {
     for (size_t i = 0; i < allocator->devices_count; i++)
-        if (strcmp(allocator->devices[i].name, name) == 0)
+        if (string_equal(allocator->devices[i].name, name))
             return &allocator->devices[i];
     return NULL;
 }

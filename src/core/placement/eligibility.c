@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "model/pod/qos.h"
 #include "shortage.h"
 
@@ -113,7 +114,7 @@ static const struct kube_toleration *find_toleration(const struct model_workload
 {
     KUBE_FOREACH (toleration, workload->tolerations)
         if (model_toleration_matches(toleration, key, value, effect))
-            return strcmp(key, PLACE_TAINT_LEAVING) != 0 ? toleration : NULL;
+            return !string_equal(key, PLACE_TAINT_LEAVING) ? toleration : NULL;
     return NULL;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/display.h"
 #include "model/units/quantity.h"
@@ -41,7 +42,7 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
     format(unit, requested, false, requested_text);
     format(unit, free, false, free_text);
     /* Use exact numbers if rounding would make both amounts read the same. */
-    bool exact = strcmp(requested_text, free_text) == 0;
+    bool exact = string_equal(requested_text, free_text);
     format(unit, requested, exact, requested_text);
     format(unit, free, exact, free_text);
     format(unit, capacity, exact, capacity_text);

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "base/text.h"
 
 /* Nodes that join at the same time take the same position. */
 static bool is_ahead(const struct model_source_copy *a, const struct model_source_copy *b)
@@ -21,7 +22,7 @@ static const struct model_source_copy *choose_complete(const struct model_source
     const struct model_source_copy *best = first;
     for (const struct model_source_copy *copy = copies; copy < copies + count; copy++)
         if (copy->state == MODEL_COPY_COMPLETE && copy->node != own->node &&
-            strcmp(copy->listing, first->listing) == 0 &&
+            string_equal(copy->listing, first->listing) &&
             hash64_pair(seed, copy->node) > hash64_pair(seed, best->node))
             best = copy;
     return best;

@@ -10,6 +10,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "services_internal.h"
 #include "store/loops.h"
 #include "store/objects.h"
@@ -81,7 +82,7 @@ bool services_pools_overlap(const struct services *services, struct number_range
 static bool admits(const struct model_address_pool *pool, const char *namespace_name)
 {
     for (size_t i = 0; i < pool->namespaces_count; i++)
-        if (strcmp(pool->namespaces[i], namespace_name) == 0)
+        if (string_equal(pool->namespaces[i], namespace_name))
             return true;
     return pool->namespaces_count == 0;
 }
@@ -229,9 +230,9 @@ static bool have_same_holders(const struct model_service *a, const struct model_
 
 static const char *compare_sharing(const struct model_service *a, const struct model_service *b)
 {
-    if (strcmp(a->namespace_name, b->namespace_name) != 0)
+    if (!string_equal(a->namespace_name, b->namespace_name))
         return "is used by a Service in another namespace";
-    if (a->sharing_key[0] == '\0' || strcmp(a->sharing_key, b->sharing_key) != 0)
+    if (a->sharing_key[0] == '\0' || !string_equal(a->sharing_key, b->sharing_key))
         return "is used by another Service, and the two do not have the same "
                "metallb.io/allow-shared-ip";
     if (!have_same_holders(a, b))
@@ -248,8 +249,8 @@ const char *floating_sharing_obstacle(const struct floating_address *address,
         return "is used by a Gateway";
     for (const struct service *other = address->service; other != NULL;
          other = other->next_sharing) {
-        if (strcmp(other->name, spec->name) == 0 &&
-            strcmp(other->namespace_name, spec->namespace_name) == 0)
+        if (string_equal(other->name, spec->name) &&
+            string_equal(other->namespace_name, spec->namespace_name))
             continue;
         /* The Services of an address are alike in this, so one stands for all. */
         const char *obstacle = count == 0 ? compare_sharing(other->spec, spec) : NULL;
@@ -351,7 +352,7 @@ void services_each_displaced_gateway(const struct services *services,
         const struct ingress_record *record = table->records[i];
         const uint32_t ip = ingress_record_ip(record);
         const struct floating_address *used = services_floating_at(services, ip);
-        if (used != NULL && strcmp(used->gateway, record->key) != 0 && record->is_served &&
+        if (used != NULL && !string_equal(used->gateway, record->key) && record->is_served &&
             record->gateway->report.spec.address.requested_ip == 0 &&
             services_pools_permit(services, record->namespace_name, ip) &&
             !visit(context, record->key))

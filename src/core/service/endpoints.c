@@ -66,7 +66,7 @@ static const uint16_t *ports_of(struct gathering *gathering,
         ports[i] = port->target_port;
         for (size_t j = 0; port->target_name[0] != '\0' && j < pod_template->spec.ports_count; j++)
             if (pod_template->spec.ports[j].protocol == port->protocol &&
-                strcmp(pod_template->spec.ports[j].name, port->target_name) == 0)
+                string_equal(pod_template->spec.ports[j].name, port->target_name))
                 ports[i] = pod_template->spec.ports[j].port;
     }
     return ports;
@@ -93,7 +93,7 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
                                const char *pod_name, uint32_t ordinal)
 {
     char numbered[MODEL_NAME_CHARS_MAX + 12];
-    if (strcmp(pod_template->spec.subdomain, gathering->entry->name) != 0)
+    if (!string_equal(pod_template->spec.subdomain, gathering->entry->name))
         return "";
     const char *hostname = pod_template->spec.hostname;
     if (hostname[0] == '\0' && pod_template->spec.host_prefix[0] != '\0') {
@@ -149,7 +149,7 @@ static const uint16_t *manual_ports(struct gathering *gathering,
     for (size_t i = 0; i < spec->ports_count; i++)
         for (size_t j = 0; j < group->ports_count && ports[i] == 0; j++)
             if (group->ports[j].protocol == spec->ports[i].protocol &&
-                strcmp(group->ports[j].name, spec->ports[i].name) == 0)
+                string_equal(group->ports[j].name, spec->ports[i].name))
                 ports[i] = group->ports[j].port;
     return ports;
 }
@@ -226,8 +226,8 @@ static bool is_same(const struct service_endpoint *a, const struct service_endpo
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 &&
            memcmp(a->object_uid, b->object_uid, sizeof(a->object_uid)) == 0 && a->node == b->node &&
            a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
-           a->ready == b->ready && strcmp(a->pod_name, b->pod_name) == 0 &&
-           strcmp(a->hostname, b->hostname) == 0 && strcmp(a->node_name, b->node_name) == 0 &&
+           a->ready == b->ready && string_equal(a->pod_name, b->pod_name) &&
+           string_equal(a->hostname, b->hostname) && string_equal(a->node_name, b->node_name) &&
            memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
 }
 
@@ -253,7 +253,7 @@ static void gather(const struct services *services, const struct services_source
             continue;
         for (size_t j = 0; j < workload->templates_count && !selected; j++)
             selected = services_template_selected(entry, &workload->templates[j]);
-        if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
+        if (!selected || !string_equal(workload->namespace_name, entry->namespace_name))
             continue;
         STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = workload->uid)
             if (!add_endpoint(gathering, workload, assignment))
@@ -262,9 +262,9 @@ static void gather(const struct services *services, const struct services_source
     for (size_t i = services_manual_index(services, entry->namespace_name, "");
          i < services->manual_count; i++) {
         const struct manual *manual = &services->manual[i];
-        if (strcmp(manual->namespace_name, entry->namespace_name) != 0)
+        if (!string_equal(manual->namespace_name, entry->namespace_name))
             break;
-        if (strcmp(manual->spec.service, entry->name) == 0 &&
+        if (string_equal(manual->spec.service, entry->name) &&
             (!manual->is_endpoints || entry->spec.selector.count == 0))
             for (size_t j = 0; j < manual->spec.groups_count; j++)
                 add_group(gathering, &manual->spec.groups[j]);

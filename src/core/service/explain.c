@@ -1,6 +1,7 @@
 /* Explains why a Service has no working endpoint. */
 #include <string.h>
 
+#include "base/text.h"
 #include "model/validation/suggest.h"
 #include "services_internal.h"
 
@@ -11,7 +12,7 @@
 
 static bool in_namespace(const struct workload *workload, const struct service *service)
 {
-    return strcmp(workload->namespace_name, service->namespace_name) == 0;
+    return string_equal(workload->namespace_name, service->namespace_name);
 }
 
 static bool is_on_a_pod(const struct services *services, const struct service *service,
@@ -39,7 +40,7 @@ static void offer(const struct services *services, const struct service *service
         for (size_t j = 0; j < workload->templates_count && in_namespace(workload, service); j++) {
             const struct model_pairs *labels = &workload->templates[j].spec.labels;
             for (size_t k = 0; k < labels->count && offers < OFFERS_MAX; k++, offers++)
-                if (strcmp(labels->items[k].key, pair->key) == 0)
+                if (string_equal(labels->items[k].key, pair->key))
                     model_nearest_offer(values, labels->items[k].value);
                 else
                     model_nearest_offer(keys, labels->items[k].key);

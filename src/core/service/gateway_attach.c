@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/kube/shoal.h"
 #include "services_internal.h"
 #include "store/objects.h"
@@ -76,7 +77,7 @@ const struct ingress_record *gateways_find_parent(const struct ingress_table *ta
 bool gateways_names_listener(const struct model_gateway_ref *parent,
                              const struct model_gateway_listener *listener)
 {
-    return (parent->section[0] == '\0' || strcmp(parent->section, listener->name) == 0) &&
+    return (parent->section[0] == '\0' || string_equal(parent->section, listener->name)) &&
            (parent->port == 0 || parent->port == listener->port);
 }
 
@@ -125,7 +126,7 @@ static bool listener_allows(struct attacher *attacher, const struct attachment *
         !listener->takes[route->kind])
         return false;
     if (listener->is_for_own_namespace)
-        return strcmp(route->namespace_name, gateway->spec.namespace_name) == 0;
+        return string_equal(route->namespace_name, gateway->spec.namespace_name);
     attacher->work += listener->selector_size;
     return listener->selector_size == 0 ||
            model_selector_matches(listener->selector,
@@ -137,9 +138,9 @@ static bool pattern_includes(const char *pattern, const char *host)
 {
     const size_t pattern_bytes = strlen(pattern), host_bytes = strlen(host);
     if (pattern[0] != '*')
-        return pattern_bytes == 0 || strcmp(pattern, host) == 0;
+        return pattern_bytes == 0 || string_equal(pattern, host);
     return host_bytes >= pattern_bytes &&
-           strcmp(host + host_bytes - (pattern_bytes - 1), pattern + 1) == 0;
+           string_equal(host + host_bytes - (pattern_bytes - 1), pattern + 1);
 }
 
 /* Adds the hosts that the route and the listener have in common. */
@@ -211,7 +212,7 @@ static void attach_route(struct attacher *attacher, const struct ingress_record 
     struct gateway_report *report = &route->report;
     const struct ingress_record *last = attacher->last;
     if (last != NULL && (last->gateway->report.spec.kind != report->spec.kind ||
-                         strcmp(last->namespace_name, record->namespace_name) != 0))
+                         !string_equal(last->namespace_name, record->namespace_name)))
         attacher_reset(attacher);
     attacher->last = record;
     const size_t work_before = attacher->work;
@@ -294,7 +295,7 @@ bool gateways_attach_draft(const struct ingress_table *table, const struct store
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *other = table->records[i];
         if (other != stored && other->gateway != NULL && other->gateway->report.spec.kind == kind &&
-            strcmp(other->namespace_name, record->namespace_name) == 0)
+            string_equal(other->namespace_name, record->namespace_name))
             attacher.work += other->gateway->work;
     }
     attach_route(&attacher, record);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "service/refresh.h"
 #include "services_internal.h"
 
@@ -27,7 +28,7 @@ static bool is_guest(const struct ingress_record *record)
     const struct model_gateway_object *spec = spec_of(record);
     for (size_t i = 0; i < spec->parents_count; i++)
         if (is_gateway_ref(&spec->parents[i]) &&
-            strcmp(spec->parents[i].namespace_name, spec->namespace_name) != 0)
+            !string_equal(spec->parents[i].namespace_name, spec->namespace_name))
             return true;
     return false;
 }
@@ -63,7 +64,7 @@ static bool names_catch_all(const struct model_gateway_ref *parent,
 static bool may_claim_for(const struct ingress_record *half, const char *namespace_name)
 {
     const char *owner = spec_of(half)->catch_all_owner;
-    return owner[0] == '\0' || strcmp(owner, namespace_name) == 0;
+    return owner[0] == '\0' || string_equal(owner, namespace_name);
 }
 
 /* ---- Claims */
@@ -111,11 +112,11 @@ static bool is_rival_half(const struct model_gateway_object *spec, const char *o
     bool is_rival = false;
     for (size_t i = 0; i < spec->listeners_count; i++)
         is_rival |=
-            spec->listeners[i].hostname[0] == '\0' && strcmp(spec->namespace_name, owner) != 0;
+            spec->listeners[i].hostname[0] == '\0' && !string_equal(spec->namespace_name, owner);
     /* The object has no defaults yet, and they can turn a null group or kind into a Gateway's. */
     for (size_t i = 0; i < spec->parents_count && spec->hostnames_count == 0; i++)
         is_rival |= (is_gateway_ref(&spec->parents[i]) || spec->problem.reason != NULL) &&
-                    strcmp(spec->parents[i].namespace_name, owner) != 0;
+                    !string_equal(spec->parents[i].namespace_name, owner);
     return is_rival;
 }
 
@@ -138,8 +139,8 @@ static bool had_catch_all_parent(const struct ingress_record *stored,
 {
     for (size_t i = 0; is_catch_all_route(stored) && i < spec_of(stored)->parents_count; i++) {
         const struct model_gateway_ref *ref = &spec_of(stored)->parents[i];
-        if (is_gateway_ref(ref) && strcmp(ref->namespace_name, parent->namespace_name) == 0 &&
-            strcmp(ref->name, parent->name) == 0 && strcmp(ref->section, parent->section) == 0 &&
+        if (is_gateway_ref(ref) && string_equal(ref->namespace_name, parent->namespace_name) &&
+            string_equal(ref->name, parent->name) && string_equal(ref->section, parent->section) &&
             ref->port == parent->port)
             return true;
     }
@@ -168,9 +169,9 @@ static bool is_attached(const struct ingress_record *route, const char *host, co
 {
     for (size_t i = 0; route->gateway != NULL && i < route->gateway->attachments_count; i++) {
         const struct attachment *attachment = &route->gateway->attachments[i];
-        if (strcmp(attachment->host, host) == 0 && strcmp(attachment->owner, owner) == 0 &&
+        if (string_equal(attachment->host, host) && string_equal(attachment->owner, owner) &&
             (gateway_namespace == NULL ||
-             strcmp(attachment->gateway->namespace_name, gateway_namespace) == 0))
+             string_equal(attachment->gateway->namespace_name, gateway_namespace)))
             return true;
     }
     return false;
@@ -182,7 +183,7 @@ static bool is_invited(const struct host_owner *receiver, const struct ingress_r
                        const char *host)
 {
     const char *inviter = receiver->namespace_name;
-    return strcmp(receiver->host.name, host) != 0
+    return !string_equal(receiver->host.name, host)
                ? is_attached(route, host, route->namespace_name, inviter)
                : !receiver->is_guest && is_attached(route, host, inviter, inviter);
 }
@@ -193,7 +194,7 @@ static bool is_awaited(const struct ingress_table *table, const struct host_owne
                        const struct ingress_record *gateway, const char *host)
 {
     bool is_named = false;
-    if (!receiver->is_guest || strcmp(receiver->host.name, host) != 0 ||
+    if (!receiver->is_guest || !string_equal(receiver->host.name, host) ||
         ingress_table_is_covered(table, host, gateway->namespace_name))
         return false;
     for (size_t i = 0; i < table->records_count; i++)
@@ -201,7 +202,7 @@ static bool is_awaited(const struct ingress_table *table, const struct host_owne
             return false;
     const struct model_gateway_object *route = spec_of(receiver->record);
     for (size_t i = 0; i < route->parents_count; i++)
-        is_named |= strcmp(route->parents[i].namespace_name, gateway->namespace_name) == 0;
+        is_named |= string_equal(route->parents[i].namespace_name, gateway->namespace_name);
     return is_named;
 }
 
@@ -224,7 +225,7 @@ static bool hostnames_fit(const struct ingress_table *table, const struct ingres
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *other = table->records[i];
         if (other != stored && other->gateway != NULL &&
-            strcmp(other->namespace_name, record->namespace_name) == 0)
+            string_equal(other->namespace_name, record->namespace_name))
             count += count_labels(other);
     }
     if (count > HOSTNAME_LABELS_MAX)

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/address_pool.h"
 #include "services_internal.h"
 #include "store/objects.h"
@@ -46,14 +46,14 @@ static void index_grants(struct ingress_table *table)
         if (state == NULL || state->report.spec.kind != MODEL_REFERENCE_GRANT)
             continue;
         const struct model_gateway_object *spec = &state->report.spec;
-        if (strcmp(namespace_name, spec->namespace_name) != 0)
+        if (!string_equal(namespace_name, spec->namespace_name))
             left_count = GRANTS_MAX;
         namespace_name = spec->namespace_name;
         for (size_t j = 0; j < spec->from_count * spec->to_count && left_count > 0; j++) {
             const struct model_gateway_ref *from = &spec->from[j / spec->to_count];
             const struct model_gateway_ref *to = &spec->to[j % spec->to_count];
             left_count--;
-            if (strcmp(from->group, MODEL_GATEWAY_GROUP) != 0 || to->group[0] != '\0')
+            if (!string_equal(from->group, MODEL_GATEWAY_GROUP) || to->group[0] != '\0')
                 continue;
             MEM_GROW(table->grants, table->grants_count, table->grants_capacity);
             table->grants[table->grants_count++] = (struct grant){
@@ -68,7 +68,7 @@ static bool is_granted(const struct ingress_table *table, const struct model_gat
                        const struct model_gateway_ref *to)
 {
     const char *const names[] = {to->name, ""};
-    if (strcmp(from->namespace_name, to->namespace_name) == 0)
+    if (string_equal(from->namespace_name, to->namespace_name))
         return true;
     for (size_t i = 0; i < 2 && table->grants_count > 0; i++) {
         const struct grant wanted = {to->namespace_name, to->kind, names[i], from->namespace_name,
@@ -176,7 +176,7 @@ static uint64_t hash_outcome(uint64_t hash, struct model_gateway_problem problem
 static bool owns_host(const struct services *services, const char *namespace_name, const char *host)
 {
     const char *owner = services_host_owner(services, host);
-    return owner != NULL && strcmp(owner, namespace_name) == 0;
+    return owner != NULL && string_equal(owner, namespace_name);
 }
 
 bool gateways_listener_is_open(const struct ingress_record *gateway, size_t index)
@@ -196,7 +196,7 @@ static void find_address(const struct services *services, struct ingress_record 
         services, wanted->requested_ip != 0 ? wanted->requested_ip : wanted->assigned_ip);
     const bool is_shared =
         !wanted->is_wanted || (wanted->requested_ip != 0 && used != NULL && used->ingress);
-    report->ip = used != NULL && strcmp(used->gateway, record->key) == 0 ? used->ip : 0;
+    report->ip = used != NULL && string_equal(used->gateway, record->key) ? used->ip : 0;
     report->address = resolved;
     if (report->ip == 0 && !is_shared)
         report->address = (struct model_gateway_problem){

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "services_internal.h"
 
 /* The hosts of routes in one certificate entry, which must fit in a frame of the proxy's table. */
@@ -142,7 +143,7 @@ static bool merge_listeners(const struct gateway_record *route, size_t index,
     for (size_t i = 0; i < route->attachments_count && route->attachments[index].is_served; i++) {
         const struct attachment *other = &route->attachments[i];
         if (!other->is_served || other->gateway->gateway->report.ip != ret_options->ip ||
-            strcmp(other->host, route->attachments[index].host) != 0)
+            !string_equal(other->host, route->attachments[index].host))
             continue;
         if (i < index)
             return false;

@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "services_internal.h"
 
 static int compare_ages(const struct ingress_record *a, const struct ingress_record *b)
@@ -53,10 +54,11 @@ static void settle_hosts(struct ingress_table *table)
         qsort(table->owners, count, sizeof(table->owners[0]), compare_owners);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++)
-        if (kept == 0 || strcmp(table->owners[kept - 1].host.name, table->owners[i].host.name) != 0)
+        if (kept == 0 ||
+            !string_equal(table->owners[kept - 1].host.name, table->owners[i].host.name))
             table->owners[kept++] = table->owners[i];
-        else if (strcmp(table->owners[kept - 1].namespace_name, table->owners[i].namespace_name) ==
-                 0)
+        else if (string_equal(table->owners[kept - 1].namespace_name,
+                              table->owners[i].namespace_name))
             table->owners[kept - 1].spans_labels |= table->owners[i].spans_labels;
     table->owners_count = kept;
 }
@@ -76,7 +78,7 @@ static const struct host_owner *find_owner(const struct ingress_table *table, co
 
 static bool is_foreign(const struct host_owner *owner, const char *namespace_name)
 {
-    return owner != NULL && strcmp(owner->namespace_name, namespace_name) != 0;
+    return owner != NULL && !string_equal(owner->namespace_name, namespace_name);
 }
 
 const char *services_host_owner(const struct services *services, const char *host)
@@ -126,7 +128,7 @@ bool ingress_table_is_enclave(const struct ingress_table *table,
 
 bool ingress_wildcard_covers(const char *wildcard, const char *host)
 {
-    return wildcard[0] == '*' && strcmp(host + strcspn(host, "."), wildcard + 1) == 0;
+    return wildcard[0] == '*' && string_equal(host + strcspn(host, "."), wildcard + 1);
 }
 
 const char *services_foreign_host_under(const struct services *services, const char *wildcard,
@@ -187,7 +189,7 @@ static void settle_budgets(struct ingress_table *table)
     }
     qsort(served, count, sizeof(served[0]), compare_by_namespace);
     for (size_t i = 0; i < count; i++) {
-        if (i > 0 && strcmp(served[i - 1]->namespace_name, served[i]->namespace_name) != 0)
+        if (i > 0 && !string_equal(served[i - 1]->namespace_name, served[i]->namespace_name))
             used = wanted = (struct ingress_usage){0};
         wanted = add(wanted, served[i]->usage);
         table->largest = largest_of(table->largest, wanted);
@@ -210,7 +212,7 @@ static void put_foreign(const char *host, const struct host_owner *owner, struct
 {
     if (host[0] == '\0')
         buf_append_text(text, "requests for hosts that no rule names belong");
-    else if (strcmp(host, owner->host.name) == 0)
+    else if (string_equal(host, owner->host.name))
         buf_printf(text, "the host %s belongs", host);
     else
         buf_printf(text, "the host %s is covered by %s, which belongs", host, owner->host.name);
@@ -355,7 +357,7 @@ bool ingress_table_has_room(const struct ingress_table *table, const struct ingr
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *other = table->records[i];
         if (other != stored && other->is_admitted &&
-            strcmp(other->namespace_name, namespace_name) == 0)
+            string_equal(other->namespace_name, namespace_name))
             total = add(total, other->usage);
     }
     if (fits(total, budget) || (stored != NULL && stored->is_served && fits(usage, stored->usage)))
@@ -375,7 +377,7 @@ bool services_ingress_allows(const struct services *services, const char *key,
     if (stored != NULL && !stored->is_served)
         stored = NULL;
     if (ingress->unenforced[0] != '\0' &&
-        (stored == NULL || strcmp(stored->unenforced, ingress->unenforced) != 0)) {
+        (stored == NULL || !string_equal(stored->unenforced, ingress->unenforced))) {
         buf_printf(reason,
                    "the annotation %s is for another ingress controller, and Shoal would allow all "
                    "clients; remove it, or install that controller with its IngressClass first",
@@ -395,7 +397,7 @@ bool services_may_serve_class(const struct services *services, const char *class
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *record = table->records[i];
         if (!record->is_valid || record->is_served ||
-            (class_name != NULL && strcmp(record->class_name, class_name) != 0))
+            (class_name != NULL && !string_equal(record->class_name, class_name)))
             continue;
         for (size_t j = 0; j < record->hosts_count; j++) {
             const char *host = record->hosts[j].name;

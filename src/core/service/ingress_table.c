@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "model/kube/kubernetes.h"
 #include "store/loops.h"
@@ -161,7 +162,7 @@ uint32_t ingress_record_ip(const struct ingress_record *record)
 bool ingress_record_has_host(const struct ingress_record *record, const char *host)
 {
     for (size_t i = 0; record != NULL && i < record->hosts_count; i++)
-        if (!record->hosts[i].is_fallback && strcmp(record->hosts[i].name, host) == 0)
+        if (!record->hosts[i].is_fallback && string_equal(record->hosts[i].name, host))
             return true;
     return false;
 }
@@ -212,7 +213,7 @@ static void merge_object(struct merge *merge, const struct store_object *object)
     while (merge->next < merge->old->records_count && record == NULL &&
            strcmp(merge->old->records[merge->next]->key, object->key) <= 0) {
         record = merge->old->records[merge->next++];
-        if (strcmp(record->key, object->key) != 0 || record->version_hlc != object->version.hlc ||
+        if (!string_equal(record->key, object->key) || record->version_hlc != object->version.hlc ||
             record->version_node != object->version.node) {
             ingress_record_free(record);
             record = NULL;
@@ -239,7 +240,7 @@ static bool is_served(const struct store *store, const char *class_name)
         return true;
     const struct store_object *object = store_object(store, model_key_format(&key, text));
     return object == NULL ||
-           strcmp(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
+           string_equal(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER);
 }
 
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)

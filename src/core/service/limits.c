@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "services_internal.h"
 
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port)
@@ -29,7 +30,7 @@ void services_measure_limits(const struct services *services, struct limits *lim
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         uint64_t own_ports = services_node_ports_of(&entry->spec);
-        if (i > 0 && strcmp(entry->namespace_name, services->entries[i - 1]->namespace_name) != 0)
+        if (i > 0 && !string_equal(entry->namespace_name, services->entries[i - 1]->namespace_name))
             ports = demand = 0;
         addresses_count += entry->value.cluster_ip != 0;
         ports += own_ports;

@@ -5,6 +5,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "services_internal.h"
 
@@ -45,7 +46,7 @@ void services_read_manual(struct services *services, const struct model_key *key
     struct error ignored = ERROR_INIT;
     struct manual manual = {.body_hash = hash64(body.data, body.size_bytes, 0)};
     size_t place = services_manual_index(services, key->namespace_name, text);
-    bool found = place < services->manual_count && strcmp(services->manual[place].key, text) == 0;
+    bool found = place < services->manual_count && string_equal(services->manual[place].key, text);
     if (found && body.size_bytes > 0 && services->manual[place].body_hash == manual.body_hash)
         return;
     services->work_bytes += body.size_bytes;

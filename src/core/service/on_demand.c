@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/pod/identity.h"
 #include "policy_check.h"
@@ -34,7 +35,7 @@ static bool match_on_demand(void *context, const struct service *service)
          (selector->count > 0 && model_pairs_contain(match->labels, selector))))
         match->search->visit(
             match->search->context, service,
-            strcmp(match->counted->key, match->target_key) != 0 ? match->counted->uid : NULL,
+            !string_equal(match->counted->key, match->target_key) ? match->counted->uid : NULL,
             match->target_key);
     return true;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/kube/shoal.h"
 #include "store/loops.h"
 
@@ -35,7 +36,7 @@ uint16_t pod_group_port(const struct pod_group *group, const struct model_policy
     const struct model_pod_template *pod_template = &group->pod_template->spec;
     for (size_t i = 0; i < pod_template->ports_count; i++)
         if (pod_template->ports[i].protocol == port->protocol &&
-            strcmp(pod_template->ports[i].name, port->name) == 0)
+            string_equal(pod_template->ports[i].name, port->name))
             return pod_template->ports[i].port;
     return 0;
 }
@@ -115,7 +116,7 @@ void pod_index_init(struct pod_index *index, const struct services *services,
     qsort(sorted, count, sizeof(sorted[0]), compare);
     for (size_t i = 0; i < count; i++) {
         const struct workload *workload = sorted[i];
-        if (space == NULL || strcmp(space->name, workload->namespace_name) != 0) {
+        if (space == NULL || !string_equal(space->name, workload->namespace_name)) {
             space = &index->namespaces[index->namespaces_count++];
             *space = (struct pod_namespace){.name = workload->namespace_name,
                                             .groups_begin = index->groups_count};

@@ -19,7 +19,7 @@ uint64_t services_filter(const struct model_pair *pair)
 
 static bool is_label(const char *label, const char *key)
 {
-    return label != NULL && strcmp(label, key) == 0;
+    return label != NULL && string_equal(label, key);
 }
 
 /* Returns true if the selector uses a label whose value differs for each pod. */
@@ -42,7 +42,7 @@ static bool others_match(const struct entry *entry, const struct pod_template *p
         const char *value = model_pairs_get(&pod_template->spec.labels, pair->key);
         if (!is_label(pod_template->spec.name_label, pair->key) &&
             !is_label(pod_template->spec.index_label, pair->key) &&
-            (value == NULL || strcmp(value, pair->value) != 0))
+            (value == NULL || !string_equal(value, pair->value)))
             return false;
     }
     return true;
@@ -61,7 +61,8 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
             (strlen(pair->value) != assignment->pod_name.size_bytes ||
              memcmp(pair->value, assignment->pod_name.data, assignment->pod_name.size_bytes) != 0))
             return false;
-        if (is_label(pod_template->spec.index_label, pair->key) && strcmp(pair->value, index) != 0)
+        if (is_label(pod_template->spec.index_label, pair->key) &&
+            !string_equal(pair->value, index))
             return false;
     }
     return services_template_selected(entry, pod_template) &&
@@ -127,7 +128,7 @@ bool services_may_route_to(const struct services *services,
         return services->dirty_count > 0;
     for (i = services_index_of(services, workload->namespace_name, "", &found);
          i < services->entries_count &&
-         strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;
+         string_equal(services->entries[i]->namespace_name, workload->namespace_name);
          i++)
         if (services_pod_selected(services->entries[i], pod_template, assignment))
             return true;

@@ -4,13 +4,14 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "services_internal.h"
 
 static size_t place_of(const struct services *services, const char *key, bool *ret_found)
 {
     size_t at;
     BISECT(at, services->policies_count, strcmp(services->policies[at].key, key) < 0);
-    *ret_found = at < services->policies_count && strcmp(services->policies[at].key, key) == 0;
+    *ret_found = at < services->policies_count && string_equal(services->policies[at].key, key);
     return at;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/ranges.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 
 static bool is_in(uint32_t ip, struct model_subnet subnet)
@@ -33,7 +34,7 @@ static bool peer_matches(const struct connection *connection, const struct model
     return peer->selects_namespaces
                ? model_selector_matches(peer->namespaces,
                                         pod_index_labels(connection->index, other->space))
-               : strcmp(connection->client.space->name, connection->server.space->name) == 0;
+               : string_equal(connection->client.space->name, connection->server.space->name);
 }
 
 static bool port_matches(const struct connection *connection, const struct model_policy_port *port)

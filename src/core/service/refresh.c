@@ -5,6 +5,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "services_internal.h"
 #include "store/loops.h"
@@ -70,7 +71,7 @@ static void mark_all(struct services *services)
 static void mark_key(struct services *services, const char *key)
 {
     for (size_t i = services->keys_count; i > 0; i--)
-        if (strcmp(services->keys[i - 1], key) == 0)
+        if (string_equal(services->keys[i - 1], key))
             return;
     MEM_GROW(services->keys, services->keys_count, services->keys_capacity);
     services->keys[services->keys_count++] = mem_strdup(key);
@@ -327,7 +328,8 @@ static size_t read_stale(struct services *services, const struct services_source
     size_t allowance = 0;
     for (size_t i = 0; i < services->entries_count; i++) {
         struct entry *entry = services->entries[i];
-        if (i == 0 || strcmp(entry->namespace_name, services->entries[i - 1]->namespace_name) != 0)
+        if (i == 0 ||
+            !string_equal(entry->namespace_name, services->entries[i - 1]->namespace_name))
             allowance = SERVICES_NAMESPACE_BUDGET;
         if (entry->value.over_budget != (entry->demand > allowance))
             services_mark_entry(services, entry);

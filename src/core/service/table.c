@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "services_internal.h"
 
 struct services *services_new(struct number_range range)
@@ -99,7 +100,7 @@ void services_each(const struct services *services, const char *namespace_name, 
     size_t i = namespace_name != NULL ? services_index_of(services, namespace_name, "", &found) : 0;
     for (; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
-        if ((namespace_name != NULL && strcmp(entry->namespace_name, namespace_name) != 0) ||
+        if ((namespace_name != NULL && !string_equal(entry->namespace_name, namespace_name)) ||
             !visit(context, &entry->value))
             return;
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controllers/quota_usage.h"
 #include "core_internal.h"
 #include "model/admission/quota.h"
@@ -28,7 +29,7 @@ void core_measure_workload_limits(const struct core *core, struct limits *limits
                            model_key_prefix(&model_kind_resourcequota, NULL, prefix)) {
         struct model_key key;
         if (!model_key_parse(quota->key, &key) ||
-            strcmp(key.namespace_name, last.namespace_name) == 0)
+            string_equal(key.namespace_name, last.namespace_name))
             continue;
         last = key;
         largest_bytes = max_u64(largest_bytes, control_quota_cost_bytes(core->control, core->store,

@@ -3,13 +3,14 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "problems.h"
 
 static size_t find(const struct problems *problems, const char *reason)
 {
     size_t i = 0;
-    while (i < problems->count && strcmp(problems->items[i].reason, reason) != 0)
+    while (i < problems->count && !string_equal(problems->items[i].reason, reason))
         i++;
     return i;
 }
@@ -34,7 +35,7 @@ struct core_problem core_problem(const struct core *core, const char *reason)
 
 bool core_problem_equal(const struct core_problem *a, const struct core_problem *b)
 {
-    return strcmp(a->reason, b->reason) == 0 && strcmp(a->message, b->message) == 0 &&
+    return string_equal(a->reason, b->reason) && string_equal(a->message, b->message) &&
            (a->level == b->level || a->message[0] == '\0');
 }
 

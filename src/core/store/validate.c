@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "objects/entries.h"
 #include "objects/serials.h"
 #include "records/records.h"
@@ -29,7 +30,7 @@ static void check_versions(const struct store *store, const struct entry *entry,
     size_t count = 0, earlier_bytes = 0;
     for (const struct version *version = entry->head; version != NULL; version = version->next) {
         ASSERT(!version->retired && version->on_disk != ON_DISK_NOT);
-        ASSERT(strcmp(version->view.key, entry->head->view.key) == 0);
+        ASSERT(string_equal(version->view.key, entry->head->view.key));
         ASSERT(memcmp(version->view.uid, entry->head->view.uid, 16) == 0);
         ASSERT(version->view.version.hlc <= store->hlc.latest);
         ASSERT(version->next == NULL || object_version_compare(version, version->next) > 0);
@@ -64,7 +65,7 @@ static void check_entries(const struct store *store, struct recount *recount)
          at = index_next(&store->entries_by_key, at)) {
         const struct entry *entry = entry_at(store, id);
         const struct version *head = entry->head;
-        bool first_of_key = last == NULL || strcmp(last->view.key, head->view.key) != 0;
+        bool first_of_key = last == NULL || !string_equal(last->view.key, head->view.key);
         check_versions(store, entry, recount);
         check_disk(entry, first_of_key);
         live = first_of_key ? 0 : live;

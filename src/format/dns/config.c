@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define WORD_BYTES_MAX 256
 #define NDOTS_MAX      15
 #define TIMEOUT_S_MAX  30
@@ -49,7 +51,7 @@ static void add_server(struct dns_config *config, char *word)
 static void parse_number(const char *word, const char *prefix, unsigned min, unsigned max,
                          unsigned *number)
 {
-    if (strncmp(word, prefix, strlen(prefix)) != 0)
+    if (!string_has_prefix(word, prefix))
         return;
     unsigned long value = strtoul(word + strlen(prefix), NULL, 10);
     *number = value < min ? min : value > max ? max : (unsigned)value;
@@ -60,9 +62,9 @@ static void parse_option(const char *word, struct dns_config *config)
     parse_number(word, "ndots:", 0, NDOTS_MAX, &config->search.ndots);
     parse_number(word, "timeout:", 1, TIMEOUT_S_MAX, &config->timeout_s);
     parse_number(word, "attempts:", 1, ATTEMPTS_MAX, &config->attempts_count);
-    config->rotates = config->rotates || strcmp(word, "rotate") == 0;
-    config->uses_edns = config->uses_edns || strcmp(word, "edns0") == 0;
-    config->uses_tcp = config->uses_tcp || strcmp(word, "use-vc") == 0;
+    config->rotates = config->rotates || string_equal(word, "rotate");
+    config->uses_edns = config->uses_edns || string_equal(word, "edns0");
+    config->uses_tcp = config->uses_tcp || string_equal(word, "use-vc");
 }
 
 static void parse_line(struct bytes line, struct dns_config *config)
@@ -70,16 +72,16 @@ static void parse_line(struct bytes line, struct dns_config *config)
     char word[WORD_BYTES_MAX];
     if (!take_word(&line, word))
         return;
-    if (strcmp(word, "nameserver") == 0) {
+    if (string_equal(word, "nameserver")) {
         if (take_word(&line, word))
             add_server(config, word);
-    } else if (strcmp(word, "search") == 0 || strcmp(word, "domain") == 0) {
+    } else if (string_equal(word, "search") || string_equal(word, "domain")) {
         struct dns_search_list *list = &config->search;
         list->domains_count = 0; /* The last "search" or "domain" line wins. */
         while (list->domains_count < DNS_SEARCHES_MAX && take_word(&line, word))
-            if (word[0] != '\0' && strcmp(word, ".") != 0)
+            if (word[0] != '\0' && !string_equal(word, "."))
                 list->domains_count += dns_name_parse(word, &list->domains[list->domains_count]);
-    } else if (strcmp(word, "options") == 0) {
+    } else if (string_equal(word, "options")) {
         while (take_word(&line, word))
             parse_option(word, config);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 
 static uint8_t lower(uint8_t byte)
 {
@@ -18,7 +19,7 @@ bool dns_name_parse(const char *text, struct dns_name *ret_name)
 {
     struct dns_name name = {.size_bytes = 0};
     size_t size_bytes = 0;
-    if (strcmp(text, ".") == 0)
+    if (string_equal(text, "."))
         text = "";
     while (*text != '\0') {
         size_t label_bytes = strcspn(text, ".");

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "parser.h"
 
 #define SPACE           " \t"
@@ -49,7 +50,7 @@ static const struct flag *find_flag(enum dockerfile_verb verb, const char *name,
 {
     buf_auto_t valid = BUF_INIT;
     for (size_t i = 0; i < KNOWN_COUNT; i++)
-        if (known[i].verb == verb && strcmp(known[i].name, name) == 0)
+        if (known[i].verb == verb && string_equal(known[i].name, name))
             return &known[i];
     for (size_t i = 0; i < KNOWN_COUNT; i++)
         if (known[i].verb == verb)
@@ -104,7 +105,7 @@ int flags_parse(const struct reader *reader, const char **rest,
                 struct dockerfile_instruction *instruction, struct error *error)
 {
     struct dockerfile_flag *flags = NULL;
-    while (strncmp(*rest, "--", 2) == 0) {
+    while (string_has_prefix(*rest, "--")) {
         char *word = take_word(reader, rest) + 2;
         if (word[0] == '\0')
             break;
@@ -124,7 +125,7 @@ int flags_parse(const struct reader *reader, const char **rest,
 const char *dockerfile_flag(const struct dockerfile_instruction *instruction, const char *name)
 {
     for (size_t i = 0; i < instruction->flags_count; i++)
-        if (strcmp(instruction->flags[i].name, name) == 0)
+        if (string_equal(instruction->flags[i].name, name))
             return instruction->flags[i].value;
     return NULL;
 }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 #define PATH_BYTES_MAX 4096
 
 /* ---- Matching one path component */
@@ -174,7 +176,7 @@ static void add_line(const char *line, size_t size_bytes, struct arena *arena,
     if (!dockerfile_clean_path(line + start, size_bytes - start, path) || path[0] == '\0')
         return;
     /* A pattern such as "**.log" matches at any depth. */
-    if (strncmp(path, "**", 2) == 0 && path[2] != '\0' && path[2] != '/') {
+    if (string_has_prefix(path, "**") && path[2] != '\0' && path[2] != '/') {
         memmove(path + 3, path + 1, strlen(path));
         path[2] = '/';
     }

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "parser.h"
 
 #define SPACE        " \t"
@@ -85,7 +86,7 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
             return error_set(error, ERROR_INVALID, "line %u: duplicate %s directive", reader->line,
                              directives[i]);
         seen |= 1U << i;
-        if (strcmp(directives[i], "escape") != 0)
+        if (!string_equal(directives[i], "escape"))
             continue;
         if (value.size_bytes != 1 || strchr("\\`", *value.text) == NULL)
             return error_set(error, ERROR_INVALID, "line %u: the escape character must be \\ or `",
@@ -137,7 +138,7 @@ static bool parse_heredoc_start(struct arena *arena, const char *word, const cha
                                 struct dockerfile_heredoc *heredoc, bool *ret_tabs)
 {
     word += strspn(word, "0123456789");
-    if (strncmp(word, "<<", 2) != 0)
+    if (!string_has_prefix(word, "<<"))
         return false;
     *ret_tabs = word[2] == '-';
     word += 2 + *ret_tabs;

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "parser.h"
 
 #define SPACE " \t"

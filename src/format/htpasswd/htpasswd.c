@@ -13,10 +13,10 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 /* The highest costs. Either takes about a quarter of a second, during which other users wait. */
 #define BCRYPT_COST_MAX      12

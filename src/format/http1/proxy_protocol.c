@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/big_endian.h"
+#include "base/text.h"
 
 #define V1_SIGNATURE "PROXY "
 #define V1_BYTES_MAX 107
@@ -33,13 +34,13 @@ static bool parse_address(int family, const char *ip, const char *port, struct a
 static bool parse_line(char *line, struct proxy_header *header)
 {
     const char *protocol = strsep(&line, " "), *words[4];
-    if (strcmp(protocol, "UNKNOWN") == 0)
+    if (string_equal(protocol, "UNKNOWN"))
         return true;
     for (size_t i = 0; i < 4; i++)
         words[i] = strsep(&line, " ");
-    int family = strcmp(protocol, "TCP4") == 0 ? AF_INET : AF_INET6;
+    int family = string_equal(protocol, "TCP4") ? AF_INET : AF_INET6;
     header->has_addresses = true;
-    return (family == AF_INET || strcmp(protocol, "TCP6") == 0) && words[3] != NULL &&
+    return (family == AF_INET || string_equal(protocol, "TCP6")) && words[3] != NULL &&
            line == NULL && parse_address(family, words[0], words[2], &header->source) &&
            parse_address(family, words[1], words[3], &header->destination);
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/text.h"
+
 static uint16_t port_of_scheme(bool tls)
 {
     return tls ? 443 : 80;
@@ -163,7 +165,7 @@ int http_url_resolve(const struct http_url *base, const char *reference, struct 
     if (check_characters(reference, error) < 0)
         return -1;
     size_t path_bytes = strcspn(base->target, "?");
-    if (strncmp(reference, "//", 2) == 0) {
+    if (string_has_prefix(reference, "//")) {
         url.port = port_of_scheme(url.tls);
         result = parse_rest(reference, reference, &url, error);
     } else if (reference[0] == '/') {
@@ -181,7 +183,7 @@ int http_url_resolve(const struct http_url *base, const char *reference, struct 
 
 bool http_url_same_origin(const struct http_url *a, const struct http_url *b)
 {
-    return a->tls == b->tls && a->port == b->port && strcmp(a->host, b->host) == 0;
+    return a->tls == b->tls && a->port == b->port && string_equal(a->host, b->host);
 }
 
 const char *http_url_authority(const struct http_url *url,

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "key.h"
 
 /* Limits for the parts that are decoded before the signature is verified. */
@@ -103,15 +104,15 @@ enum jwt_verdict jwt_verify(const struct jwt_keys *keys, const char *token, json
     const char *algorithm = json_text(json_object_get(header, "alg"));
     const json_t *id = json_object_get(header, "kid");
     /* `crit` lists extensions that a verifier must understand (RFC 7515 4.1.11). */
-    if ((strcmp(algorithm, "ES256") != 0 && strcmp(algorithm, "RS256") != 0) ||
+    if ((!string_equal(algorithm, "ES256") && !string_equal(algorithm, "RS256")) ||
         json_object_get(header, "crit") != NULL || !decode(dot + 1, strlen(dot + 1), &signature))
         return JWT_MALFORMED;
     const struct bytes signed_part = {(const uint8_t *)token, (size_t)(dot - token)};
     enum jwt_verdict verdict = JWT_UNKNOWN_KEY;
     for (size_t i = 0; i < keys->count && verdict != JWT_VALID; i++) {
         const struct jwt_key *key = keys->keys[i];
-        if (strcmp(jwt_key_algorithm(key), algorithm) == 0 &&
-            (id == NULL || strcmp(json_text(id), jwt_key_id(key)) == 0))
+        if (string_equal(jwt_key_algorithm(key), algorithm) &&
+            (id == NULL || string_equal(json_text(id), jwt_key_id(key))))
             verdict = jwt_key_verify(key, signed_part, bytes_of_buf(&signature))
                           ? JWT_VALID
                           : JWT_BAD_SIGNATURE;

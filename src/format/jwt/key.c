@@ -44,7 +44,7 @@ static bool is_supported(const EVP_PKEY *pair)
     if (EVP_PKEY_is_a(pair, "RSA"))
         return EVP_PKEY_get_bits(pair) >= RSA_BITS_MIN && EVP_PKEY_get_bits(pair) <= RSA_BITS_MAX;
     return EVP_PKEY_get_group_name(pair, curve, sizeof(curve), NULL) == 1 &&
-           strcmp(curve, CURVE) == 0;
+           string_equal(curve, CURVE);
 }
 
 /* Takes ownership of `pair`, which may be NULL. An empty `id` selects the thumbprint. */
@@ -245,7 +245,7 @@ static EVP_PKEY *read_ec(const json_t *jwk)
 {
     buf_auto_t point = BUF_INIT;
     buf_append_byte(&point, POINT_CONVERSION_UNCOMPRESSED);
-    if (strcmp(member(jwk, "crv"), "P-256") != 0 || !read_number(jwk, "x", &point) ||
+    if (!string_equal(member(jwk, "crv"), "P-256") || !read_number(jwk, "x", &point) ||
         point.size_bytes != 1 + NUMBER_BYTES || !read_number(jwk, "y", &point))
         return NULL;
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
@@ -280,16 +280,16 @@ static EVP_PKEY *read_rsa(const json_t *jwk)
 
 static bool is_absent_or(const json_t *jwk, const char *name, const char *value)
 {
-    return json_object_get(jwk, name) == NULL || strcmp(member(jwk, name), value) == 0;
+    return json_object_get(jwk, name) == NULL || string_equal(member(jwk, name), value);
 }
 
 static struct jwt_key *read_jwk(const json_t *jwk)
 {
     if (!is_absent_or(jwk, "use", "sig"))
         return NULL;
-    if (strcmp(member(jwk, "kty"), "EC") == 0 && is_absent_or(jwk, "alg", "ES256"))
+    if (string_equal(member(jwk, "kty"), "EC") && is_absent_or(jwk, "alg", "ES256"))
         return key_new(read_ec(jwk), member(jwk, "kid"));
-    if (strcmp(member(jwk, "kty"), "RSA") == 0 && is_absent_or(jwk, "alg", "RS256"))
+    if (string_equal(member(jwk, "kty"), "RSA") && is_absent_or(jwk, "alg", "RS256"))
         return key_new(read_rsa(jwk), member(jwk, "kid"));
     return NULL;
 }

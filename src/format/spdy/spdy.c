@@ -8,6 +8,7 @@
 #include "base/big_endian.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define HEAD_BYTES     8
 #define CONTROL        0x80
@@ -129,7 +130,7 @@ static int read_headers(struct spdy *spdy, struct bytes compressed, struct spdy_
 const char *spdy_header(const struct spdy_event *event, const char *name)
 {
     for (size_t i = 0; i < event->headers_count; i++)
-        if (strcmp(event->headers[i].name, name) == 0)
+        if (string_equal(event->headers[i].name, name))
             return event->headers[i].value;
     return NULL;
 }

@@ -25,7 +25,7 @@ static int open_parent(const struct place *place, const char *path, const char *
         return fcntl(place->parent_fd, F_DUPFD_CLOEXEC, 3);
     }
     *ret_name = name;
-    if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+    if (name[0] == '\0' || string_equal(name, ".") || string_equal(name, "..")) {
         errno = EXDEV;
         return -1;
     }
@@ -158,7 +158,7 @@ int place_open(struct place *place, const struct tarball_target *target,
         create_parents(target->path, error) < 0)
         return -1;
     const char *path = realpath(target->path, real) != NULL ? real : target->path;
-    if (below && strcmp(name, ".") != 0) {
+    if (below && !string_equal(name, ".")) {
         TEXT_COPY(parent, path);
         TEXT_COPY(place->name, name);
     } else if (split(path, parent, place->name, sizeof(place->name)) < 0) {

@@ -150,7 +150,7 @@ static int walk(struct packer *packer, size_t path_length)
             packer->depth--;
             continue;
         }
-        if (strcmp(found->d_name, ".") == 0 || strcmp(found->d_name, "..") == 0)
+        if (string_equal(found->d_name, ".") || string_equal(found->d_name, ".."))
             continue;
         int chars = snprintf(path + length, TAR_PATH_BYTES_MAX - length, "/%s", found->d_name);
         if ((size_t)chars >= TAR_PATH_BYTES_MAX - length)
@@ -173,7 +173,7 @@ static void name_of(const char *path, char name[static TAR_PATH_BYTES_MAX])
     while (begin > 0 && path[begin - 1] != '/')
         begin--;
     snprintf(name, TAR_PATH_BYTES_MAX, "%.*s", (int)(end - begin), path + begin);
-    if (name[0] == '\0' || strcmp(name, "..") == 0)
+    if (name[0] == '\0' || string_equal(name, ".."))
         snprintf(name, TAR_PATH_BYTES_MAX, ".");
 }
 

@@ -154,7 +154,7 @@ static bool stays_inside(const char *path, const char *to)
         depth += *c == '/';
     if (to[0] == '/')
         return false;
-    while (strncmp(to, "..", 2) == 0 && (to[2] == '/' || to[2] == '\0')) {
+    while (string_has_prefix(to, "..") && (to[2] == '/' || to[2] == '\0')) {
         if (depth-- == 0)
             return false;
         to += 2;
@@ -193,7 +193,7 @@ static int begin(struct unpacker *unpacker)
     char *path = unpacker->entry.path;
     for (size_t length = strlen(path); length > 1 && path[length - 1] == '/'; length--)
         path[length - 1] = '\0';
-    if (path[0] == '\0' || strchr(path, '/') != NULL || strcmp(path, "..") == 0)
+    if (path[0] == '\0' || strchr(path, '/') != NULL || string_equal(path, ".."))
         return error_set(unpacker->error, ERROR_CORRUPT,
                          "the archive starts with an invalid name: '%.100s'", path);
     unpacker->has_root = true;

@@ -1,7 +1,6 @@
 /* The responses to open ACME HTTP-01 challenges (RFC 8555 8.3). */
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "http_internal.h"

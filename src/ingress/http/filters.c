@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "http_internal.h"
 
 /* The precision of time limits. Each check walks all clients. */
@@ -19,7 +20,7 @@ static void write_redirect(const struct route *route, const struct http1_client 
         routes_rewrite(route, target->replacement, target->replaces_all, normal, &path);
     const struct http1_location location = {
         .status = filters->status,
-        .secure = filters->scheme != NULL ? strcmp(filters->scheme, "https") == 0 : from->secure,
+        .secure = filters->scheme != NULL ? string_equal(filters->scheme, "https") : from->secure,
         .host = filters->host != NULL ? bytes_of_string(filters->host) : from->host,
         /* A new scheme has its own default port. */
         .port = filters->port != 0 || filters->scheme != NULL ? filters->port : from->port,

@@ -368,7 +368,7 @@ static void put_head(struct call *call, bool ends)
     buf_append(&call->waiting, call->fields.data, call->fields.size_bytes);
     if (call->chunked)
         buf_append_text(&call->waiting, "Transfer-Encoding: chunked\r\n");
-    else if (!call->has_length && strcmp(call->status, "204") != 0)
+    else if (!call->has_length && !string_equal(call->status, "204"))
         buf_append_text(&call->waiting, "Content-Length: 0\r\n");
     buf_append_text(&call->waiting, "\r\n");
 }

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http_internal.h"
 #include "routing/forward_auth.h"
 
@@ -81,7 +82,7 @@ bool subrequest_begin(struct downstream *client, const struct route *route,
         return false;
     sender->connection = client->connection; /* Its memory counts toward the client's. */
     sender->idempotent = true;
-    sender->head_only = strcmp(auth->method, "HEAD") == 0;
+    sender->head_only = string_equal(auth->method, "HEAD");
     forward_auth_write_request(auth, head, from, bytes_of_buf(&path), &sender->sent);
     exchange_begin_internal(sender, server);
     return true;

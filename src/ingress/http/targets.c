@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "http_internal.h"
 #include "ingress/feed.h"
 
@@ -322,7 +323,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
         struct route route = take_route(
             http, set->key, (struct route){.order = order, .owner = owner}, &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
-        route.is_guest = strcmp(route.owner, owner) != 0;
+        route.is_guest = !string_equal(route.owner, owner);
         if (access != NULL || is_closed_route(&route))
             protect_route(http, &route, access);
         MEM_GROW(*routes, *count, *capacity);

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "http/api_dispatch.h"
 #include "http/tls_memory.h"
 #include "sandbox.h"
@@ -132,7 +133,7 @@ static void open_proxy(struct api_proxy *proxy, size_t files_max)
 
 bool api_proxy_wanted(int argc, char **argv)
 {
-    return argc == 2 && strcmp(argv[1], API_PROXY_ROLE) == 0 &&
+    return argc == 2 && string_equal(argv[1], API_PROXY_ROLE) &&
            socket_at(API_PROXY_FD_CONTROL) >= 0;
 }
 

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "dns/dns_server.h"
 #include "http/http.h"
 #include "http/password_worker.h"
@@ -190,7 +191,7 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
 
 bool ingress_wanted(int argc, char **argv)
 {
-    return argc == 2 && strcmp(argv[1], "edge") == 0 && socket_at(FD_TABLE) >= 0;
+    return argc == 2 && string_equal(argv[1], "edge") && socket_at(FD_TABLE) >= 0;
 }
 
 int ingress_main(void)

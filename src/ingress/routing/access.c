@@ -33,8 +33,9 @@ static bool ranges_equal(struct access_ranges a, struct access_ranges b)
 
 static bool servers_equal(const struct forward_auth *a, const struct forward_auth *b)
 {
-    return strcmp(a->path, b->path) == 0 && strcmp(a->host, b->host) == 0 &&
-           strcmp(a->method, b->method) == 0 && strcmp(a->response_fields, b->response_fields) == 0;
+    return string_equal(a->path, b->path) && string_equal(a->host, b->host) &&
+           string_equal(a->method, b->method) &&
+           string_equal(a->response_fields, b->response_fields);
 }
 
 bool access_implies(const struct access_policy *policy, const struct access_policy *other)

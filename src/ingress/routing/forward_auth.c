@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 /* Fields from which some server learns what was requested, so a client must not supply them. */
 #define DESCRIBING_FIELDS                                                                          \
@@ -20,13 +21,13 @@ const struct route *forward_auth_find_route(const struct route *routes, size_t c
     routes_clean_host(auth->host[0] != '\0' ? bytes_of_string(auth->host) : host, named);
     const struct route *found =
         routes_find(routes, count, bytes_of_string(named), bytes_of_string(auth->path), NULL);
-    if (found == NULL || found->is_guest || strcmp(found->owner, route->owner) != 0 ||
+    if (found == NULL || found->is_guest || !string_equal(found->owner, route->owner) ||
         (found->access != NULL && access_restricts(found->access)))
         return NULL;
     /* If the server's Ingress is deleted, a catch-all route must not take its place: many
      * applications respond to any path with status 200. */
     const bool is_specific = strlen(found->path) > 1 ||
-                             (strcmp(named, requested) != 0 && strcmp(found->host, named) == 0);
+                             (!string_equal(named, requested) && string_equal(found->host, named));
     return is_specific ? found : NULL;
 }
 

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 /* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
 static size_t named_bytes(const char *path)
@@ -68,7 +69,7 @@ size_t routes_sort(struct route *routes, size_t count)
         while (route < found_count && compare_places(&routes[route], &routes[i]) < 0)
             route++;
         if (route < found_count && compare_places(&routes[route], &routes[i]) == 0 &&
-            routes[route].canary == NULL && strcmp(routes[route].owner, routes[i].owner) == 0)
+            routes[route].canary == NULL && string_equal(routes[route].owner, routes[i].owner))
             routes[route].canary = &routes[i];
     }
     return found_count;
@@ -100,7 +101,7 @@ static size_t first_of_host(const struct route *routes, size_t count, const char
 {
     size_t at;
     BISECT(at, count, strcmp(routes[at].host, host) < 0);
-    return at < count && strcmp(routes[at].host, host) == 0 ? at : count;
+    return at < count && string_equal(routes[at].host, host) ? at : count;
 }
 
 void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX])
@@ -170,8 +171,8 @@ static bool cursor_admits(const struct host_cursor *cursor, const struct route *
     const struct route *nearest = cursor->nearest;
     if (cursor->skipped_count > 1 && !route->spans_labels)
         return false;
-    return nearest == NULL || (strcmp(route->owner, nearest->owner) == 0 &&
-                               (!route->is_guest || strcmp(route->host, nearest->host) == 0));
+    return nearest == NULL || (string_equal(route->owner, nearest->owner) &&
+                               (!route->is_guest || string_equal(route->host, nearest->host)));
 }
 
 /* Returns NULL after the last route. */
@@ -180,7 +181,7 @@ static const struct route *cursor_next(struct host_cursor *cursor)
     const struct route *routes = cursor->routes;
     do {
         while (cursor->next < cursor->count &&
-               strcmp(routes[cursor->next].host, routes[cursor->first].host) == 0) {
+               string_equal(routes[cursor->next].host, routes[cursor->first].host)) {
             const struct route *route = &routes[cursor->next++];
             if (!cursor_admits(cursor, route))
                 continue;
@@ -336,8 +337,8 @@ bool routes_fold(struct bytes target, struct buf *folded)
             continue;
         }
         const char *segment = buf_text(folded) + segment_at;
-        is_unclear = is_unclear || strcmp(segment, "/..") == 0;
-        if (strcmp(segment, "/.") == 0 || (strcmp(segment, "/") == 0 && !is_end))
+        is_unclear = is_unclear || string_equal(segment, "/..");
+        if (string_equal(segment, "/.") || (string_equal(segment, "/") && !is_end))
             folded->size_bytes = segment_at;
         if (is_end)
             return !is_unclear;

@@ -8,6 +8,7 @@
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -48,7 +49,7 @@ static void fill(json_t *container, json_t *defaults, const char *list, const js
             json_object_get(given, resource) != NULL)
             continue;
         model_json_put(amounts, resource, json_incref(amount));
-        note(notes, resource, strcmp(list, "limits") == 0 ? "limit" : "request", container);
+        note(notes, resource, string_equal(list, "limits") ? "limit" : "request", container);
     }
 }
 
@@ -181,7 +182,7 @@ static void reject(struct range_check *range_check, const struct model_path *pat
     char most[MODEL_QUANTITY_TEXT_BYTES_MAX], is[MODEL_QUANTITY_TEXT_BYTES_MAX];
     const struct model_path *at =
         MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "resources"), list), resource);
-    const char *what = strcmp(list, "limits") == 0 ? "limit" : "request";
+    const char *what = string_equal(list, "limits") ? "limit" : "request";
     (void)model_quota_format(resource, bound_milli, most);
     range_check->count++;
     if (given)
@@ -278,9 +279,9 @@ static void pvc_amounts(const json_t *claim_spec, const char *resource,
 static void check_pod(struct range_check *range_check, const json_t *pod_spec,
                       const struct model_path *path)
 {
-    if (strcmp(range_check->type, "Pod") == 0)
+    if (string_equal(range_check->type, "Pod"))
         check_all(range_check, pod_spec, path, pod_amounts);
-    for (size_t l = 0; l < 2 && strcmp(range_check->type, "Container") == 0; l++) {
+    for (size_t l = 0; l < 2 && string_equal(range_check->type, "Container"); l++) {
         const json_t *containers = json_object_get(pod_spec, lists[l]);
         for (size_t i = 0; i < json_array_size(containers); i++)
             check_all(range_check, json_array_get(containers, i),
@@ -302,7 +303,7 @@ size_t model_limitrange_check(const json_t *range, json_t *object,
         if (info->pod_keys != NULL)
             check_pod(&range_check, json_object_get(model_pod_template(info, object), "spec"),
                       model_check_pod_path(info, parts));
-        else if (strcmp(info->name, range_check.type) == 0)
+        else if (string_equal(info->name, range_check.type))
             check_all(&range_check, json_object_get(object, "spec"),
                       MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), pvc_amounts);
     }

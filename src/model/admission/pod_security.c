@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -213,7 +212,7 @@ static void check_capabilities(struct walk *walk, const json_t *security,
     check_added(walk, RULE_DROP_ALL, capabilities, harmless, at);
     JSON_ARRAY_FOREACH (item, dropped) {
         const char *name = json_string_value(item);
-        drops_all = drops_all || (name != NULL && strcmp(name, "ALL") == 0);
+        drops_all = drops_all || (name != NULL && string_equal(name, "ALL"));
     }
     if (!drops_all)
         violate(walk, RULE_DROP_ALL, MODEL_PATH_KEY(at, "drop"));
@@ -225,7 +224,7 @@ static void check_ports(struct walk *walk, const json_t *container, const struct
     for (size_t i = 0; i < json_array_size(ports); i++) {
         char port[24];
         TEXT_FORMAT(port, "%lld", (long long)field_number(json_array_get(ports, i), "hostPort", 0));
-        if (strcmp(port, "0") != 0 && !is_granted(walk, MODEL_GRANT_HOST_PORT, port))
+        if (!string_equal(port, "0") && !is_granted(walk, MODEL_GRANT_HOST_PORT, port))
             violate(walk, RULE_HOST_PORT,
                     MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"));
     }
@@ -285,7 +284,7 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
     for (size_t i = 0; i < ARRAY_LENGTH(hooks); i++)
         check_hosts(walk, json_object_get(container, "lifecycle"), hooks[i],
                     MODEL_PATH_KEY(path, "lifecycle"));
-    if (proc != NULL && strcmp(proc, "Default") != 0)
+    if (proc != NULL && !string_equal(proc, "Default"))
         violate(walk, RULE_PROC_MOUNT, MODEL_PATH_KEY(at, "procMount"));
     check_security(walk, security, at);
     check_required(walk, pod_security, security, at);
@@ -364,8 +363,8 @@ static void check_annotations(struct walk *walk, const json_t *pod, const struct
     JSON_OBJECT_FOREACH (key, value, annotations) {
         const char *profile = json_string_value(value);
         if (strncmp(key, prefix, sizeof(prefix) - 1) == 0 && profile != NULL &&
-            profile[0] != '\0' && strcmp(profile, "runtime/default") != 0 &&
-            strncmp(profile, "localhost/", 10) != 0)
+            profile[0] != '\0' && !string_equal(profile, "runtime/default") &&
+            !string_has_prefix(profile, "localhost/"))
             violate(walk, RULE_APP_ARMOR, MODEL_PATH_MAP_KEY(at, key));
     }
 }
@@ -520,10 +519,10 @@ model_privileges_t model_privilege_find(const char *name)
         if (rules[i].privilege == NULL)
             continue;
         all |= (model_privileges_t)1 << i;
-        if (strcmp(rules[i].privilege, name) == 0)
+        if (string_equal(rules[i].privilege, name))
             return (model_privileges_t)1 << i;
     }
-    return strcmp(name, "all") == 0 ? all : 0;
+    return string_equal(name, "all") ? all : 0;
 }
 
 const char *model_privilege_name(model_privileges_t privileges)

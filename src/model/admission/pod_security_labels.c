@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "pod_security.h"
@@ -15,9 +15,9 @@ static const char *const level_names[] = {"privileged", "baseline", "restricted"
 static bool parse_version(const char *text, uint32_t *ret_minor)
 {
     *ret_minor = UINT32_MAX;
-    if (strcmp(text, "latest") == 0)
+    if (string_equal(text, "latest"))
         return true;
-    size_t digits = strncmp(text, "v1.", 3) == 0 ? strspn(text + 3, "0123456789") : 0;
+    size_t digits = string_has_prefix(text, "v1.") ? strspn(text + 3, "0123456789") : 0;
     if (digits == 0 || digits > 4 || text[3 + digits] != '\0')
         return false;
     *ret_minor = (uint32_t)strtol(text + 3, NULL, 10);
@@ -42,12 +42,12 @@ struct model_pod_security model_pod_security_of(struct bytes canonical_namespace
     const char *level = label_of(json, mode, "");
     const char *version = label_of(json, mode, "-version");
     for (int i = 0; level != NULL && level_names[i] != NULL; i++)
-        if (strcmp(level_names[i], level) == 0)
+        if (string_equal(level_names[i], level))
             security.level = (enum model_pod_security_level)i;
     if (version != NULL)
         (void)parse_version(version, &security.minor);
     security.requires_user_namespace =
-        strcmp(mode, "enforce") == 0 &&
+        string_equal(mode, "enforce") &&
         json_object_get(json_object_get(json_object_get(json, "metadata"), "labels"),
                         MODEL_USER_NAMESPACES_LABEL) != NULL;
     return security;
@@ -70,8 +70,8 @@ void model_check_pod_security_labels(struct model_checker *checker, json_t *labe
     JSON_OBJECT_FOREACH (key, value, labels) {
         const char *text = json_string_value(value);
         uint32_t minor;
-        if (strcmp(key, MODEL_USER_NAMESPACES_LABEL) == 0 && text != NULL &&
-            strcmp(text, "required") != 0)
+        if (string_equal(key, MODEL_USER_NAMESPACES_LABEL) && text != NULL &&
+            !string_equal(text, "required"))
             model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_NOT_SUPPORTED,
                                "unsupported value '%s': must be required", text);
         if (strncmp(key, MODEL_POD_SECURITY_PREFIX, prefix_count) != 0 || text == NULL)
@@ -82,7 +82,7 @@ void model_check_pod_security_labels(struct model_checker *checker, json_t *labe
             model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_NOT_SUPPORTED,
                                "unsupported value '%s': must be privileged, baseline or restricted",
                                text);
-        else if (dash != NULL && strcmp(dash, "-version") == 0 && !parse_version(text, &minor))
+        else if (dash != NULL && string_equal(dash, "-version") && !parse_version(text, &minor))
             model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_INVALID,
                                "invalid version '%s': must be latest or a version such as v1.30",
                                text);

@@ -5,6 +5,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -52,7 +53,7 @@ static json_t *add_failure(struct run *run, size_t index, const char *reason, js
 /* Like `add_failure`, but returns NULL if the policy ignores errors. */
 static json_t *add_error(struct run *run, size_t index, json_t *message)
 {
-    if (strcmp(field_text(run->policy.spec, "failurePolicy"), "Ignore") != 0)
+    if (!string_equal(field_text(run->policy.spec, "failurePolicy"), "Ignore"))
         return add_failure(run, index, "", message);
     json_decref(message);
     return NULL;

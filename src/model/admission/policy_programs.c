@@ -4,6 +4,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 
@@ -57,8 +58,8 @@ static int check_program(const struct cel_program *program, enum policy_part par
                                     cel_program_uses(program, MODEL_VARIABLE_REQUEST_RESOURCE)))
         return error_set(error, ERROR_INVALID,
                          "compilation failed: undeclared reference to 'authorizer'");
-    if (parts[part].type == NULL || strcmp(type, parts[part].type) == 0 ||
-        (part == POLICY_ANNOTATIONS && strcmp(type, "null") == 0))
+    if (parts[part].type == NULL || string_equal(type, parts[part].type) ||
+        (part == POLICY_ANNOTATIONS && string_equal(type, "null")))
         return 0;
     return error_set(error, ERROR_INVALID, "must evaluate to %s but got %s",
                      part == POLICY_ANNOTATIONS ? "one of [string null_type]" : parts[part].type,
@@ -74,7 +75,7 @@ static void declare(struct policy_programs *programs, const json_t *item,
     budget->steps_left -=
         (int64_t)(programs->variables_count * (1 + json_string_length(name) / 64));
     for (size_t i = POLICY_BASE_VARIABLES_COUNT; i < programs->variables_count; i++)
-        if (strcmp(programs->variables[i].name, json_text(name)) == 0)
+        if (string_equal(programs->variables[i].name, json_text(name)))
             programs->variables[i].name = ".";
     programs->variables[programs->variables_count++] =
         (struct cel_variable){.name = json_text(name), .definition = definition};

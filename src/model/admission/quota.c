@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "decode/template_tree.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
@@ -21,12 +22,12 @@
 static const char *container_resource(const char *resource, const char **ret_list)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
-    bool limit = strncmp(resource, "limits.", 7) == 0;
-    bool request = strncmp(resource, "requests.", 9) == 0;
+    bool limit = string_has_prefix(resource, "limits.");
+    bool request = string_has_prefix(resource, "requests.");
     const char *name = resource + (limit ? 7 : request ? 9 : 0);
     *ret_list = limit ? "limits" : "requests";
     for (size_t i = 0; i < ARRAY_LENGTH(plain); i++)
-        if (strcmp(name, plain[i]) == 0)
+        if (string_equal(name, plain[i]))
             return name;
     if (!limit && model_huge_page_bytes(name) != 0)
         return name;
@@ -41,7 +42,7 @@ static const char *const counted[] = {
 const char *model_quota_definition(const char *resource)
 {
     const char *dot = strchr(resource, '.');
-    return strncmp(resource, "count/", 6) == 0 && dot != NULL && model_group_is_custom(dot + 1)
+    return string_has_prefix(resource, "count/") && dot != NULL && model_group_is_custom(dot + 1)
                ? resource + 6
                : NULL;
 }
@@ -50,14 +51,14 @@ bool model_quota_counts(const char *resource)
 {
     const char *list = NULL;
     for (size_t i = 0; i < ARRAY_LENGTH(counted); i++)
-        if (strcmp(resource, counted[i]) == 0)
+        if (string_equal(resource, counted[i]))
             return true;
-    if (strncmp(resource, "count/", 6) == 0)
+    if (string_has_prefix(resource, "count/"))
         return model_kind_find(resource + 6) != NULL || model_quota_definition(resource) != NULL;
     const char *class = strstr(resource, CLASS_INFIX);
     if (class != NULL)
-        return strcmp(class + strlen(CLASS_INFIX), "requests.storage") == 0 ||
-               strcmp(class + strlen(CLASS_INFIX), "persistentvolumeclaims") == 0;
+        return string_equal(class + strlen(CLASS_INFIX), "requests.storage") ||
+               string_equal(class + strlen(CLASS_INFIX), "persistentvolumeclaims");
     return container_resource(resource, &list) != NULL;
 }
 
@@ -137,13 +138,13 @@ uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *obje
 
 static uint64_t service_usage(const json_t *service, const char *resource)
 {
-    if (strncmp(resource, "services.", 9) != 0)
+    if (!string_has_prefix(resource, "services."))
         return 0;
     const char *type = field_text(service, "spec.type");
-    bool balanced = strcmp(type, "LoadBalancer") == 0;
-    if (strcmp(resource, "services.loadbalancers") == 0)
+    bool balanced = string_equal(type, "LoadBalancer");
+    if (string_equal(resource, "services.loadbalancers"))
         return balanced ? 1000 : 0;
-    return balanced || strcmp(type, "NodePort") == 0
+    return balanced || string_equal(type, "NodePort")
                ? 1000 * json_array_size(field_at(service, "spec.ports"))
                : 0;
 }
@@ -153,13 +154,13 @@ static uint64_t pvc_usage(const json_t *claim, const char *resource)
     const char *class = strstr(resource, CLASS_INFIX);
     const char *name = model_claim_lacks_class(claim) ? MODEL_CLASS_BUILTIN
                                                       : field_text(claim, "spec.storageClassName");
-    if (class == NULL && strcmp(resource, "requests.storage") != 0)
+    if (class == NULL && !string_equal(resource, "requests.storage"))
         return 0;
     if (class != NULL &&
         (strlen(name) != (size_t)(class - resource) || strncmp(name, resource, strlen(name)) != 0))
         return 0;
     const char *what = class != NULL ? class + strlen(CLASS_INFIX) : resource;
-    return strcmp(what, "requests.storage") == 0
+    return string_equal(what, "requests.storage")
                ? model_quota_milli(field_at(claim, "spec.resources.requests.storage"))
                : 1000;
 }
@@ -180,9 +181,9 @@ bool model_quota_reads(const struct model_kind_info *info)
  * kind. */
 static bool names_kind(const char *resource, const struct model_kind_info *info)
 {
-    if (strncmp(resource, "count/", 6) == 0)
+    if (string_has_prefix(resource, "count/"))
         return model_kind_find(resource + 6) == info;
-    return strcmp(resource, info->plural) == 0;
+    return string_equal(resource, info->plural);
 }
 
 static uint64_t times(uint64_t milli, uint32_t count)
@@ -197,7 +198,7 @@ static uint64_t with_overhead(const json_t *pod_spec, const char *list, const ch
     uint64_t amount = model_pod_amount(pod_spec, list, resource, &unset);
     uint64_t overhead =
         model_quota_milli(json_object_get(json_object_get(pod_spec, "overhead"), resource));
-    if (amount == 0 && strcmp(list, "limits") == 0)
+    if (amount == 0 && string_equal(list, "limits"))
         return 0;
     return amount > UINT64_MAX - overhead ? UINT64_MAX : amount + overhead;
 }
@@ -207,7 +208,7 @@ uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char 
 {
     const char *list = NULL;
     const char *amount = container_resource(resource, &list);
-    bool pods = strcmp(resource, "pods") == 0 || strcmp(resource, "count/pods") == 0;
+    bool pods = string_equal(resource, "pods") || string_equal(resource, "count/pods");
     if (amount == NULL && !pods) {
         if (names_kind(resource, object->info))
             return 1000;
@@ -217,7 +218,7 @@ uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char 
     }
     const json_t *pod_spec = model_quota_pod_spec(object->info, object->json);
     if (object->pods_count == 0 || !in_scope(quota, pod_spec) ||
-        (object->is_only_object && strcmp(resource, "count/pods") != 0))
+        (object->is_only_object && !string_equal(resource, "count/pods")))
         return 0;
     return times(pods ? 1000 : with_overhead(pod_spec, list, amount), object->pods_count);
 }

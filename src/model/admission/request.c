@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -37,7 +38,7 @@ static const char *unless_empty(const char *text)
 json_t *model_admission_describe(const struct model_admission_request *request,
                                  const char *api_version)
 {
-    const bool has_own_type = strcmp(request->kind_api_version, request->api_version) != 0;
+    const bool has_own_type = !string_equal(request->kind_api_version, request->api_version);
     const char *subresource = unless_empty(request->subresource);
     return json_pack(
         "{s:o, s:o, s:s*, s:o, s:o, s:s*, s:s*, s:s*, s:s, s:o, s:b, s:O?}", "kind",
@@ -94,7 +95,7 @@ static bool covers_resource(const json_t *rule, const struct model_admission_req
         const char *subresource = item + resource.size_bytes + (item[resource.size_bytes] == '/');
         if ((bytes_equal_string(resource, "*") ||
              bytes_equal_string(resource, request->resource)) &&
-            (strcmp(subresource, "*") == 0 || strcmp(subresource, request->subresource) == 0))
+            (string_equal(subresource, "*") || string_equal(subresource, request->subresource)))
             return true;
     }
     return false;
@@ -103,7 +104,7 @@ static bool covers_resource(const json_t *rule, const struct model_admission_req
 static bool covers_scope(const json_t *rule, const struct model_admission_request *request)
 {
     const bool is_namespaced = request->namespace_name[0] != '\0' && !is_for_namespace(request);
-    return strcmp(field_text(rule, "scope"), is_namespaced ? "Cluster" : "Namespaced") != 0;
+    return !string_equal(field_text(rule, "scope"), is_namespaced ? "Cluster" : "Namespaced");
 }
 
 static bool rule_matches(const json_t *rule, const struct model_admission_request *request,
@@ -124,7 +125,7 @@ const char *model_admission_match_rules(const json_t *rules, const char *match_p
     JSON_ARRAY_FOREACH (rule, rules)
         if (rule_matches(rule, request, request->api_version))
             return request->api_version;
-    if (strcmp(match_policy, "Exact") == 0)
+    if (string_equal(match_policy, "Exact"))
         return NULL;
     JSON_ARRAY_FOREACH (item, rules)
         JSON_ARRAY_FOREACH (equivalent, request->equivalents) {
@@ -141,8 +142,8 @@ static bool requirement_holds(const json_t *requirement, const json_t *labels)
 {
     const char *relation = field_text(requirement, "operator");
     const json_t *value = json_object_get(labels, field_text(requirement, "key"));
-    const bool negated = strcmp(relation, "NotIn") == 0 || strcmp(relation, "DoesNotExist") == 0;
-    const bool compares = strcmp(relation, "In") == 0 || strcmp(relation, "NotIn") == 0;
+    const bool negated = string_equal(relation, "NotIn") || string_equal(relation, "DoesNotExist");
+    const bool compares = string_equal(relation, "In") || string_equal(relation, "NotIn");
     const bool found =
         value != NULL && (!compares || has_item(json_object_get(requirement, "values"),
                                                 bytes_of_string(json_text(value))));

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
@@ -36,13 +37,13 @@ bool model_container_amount(const json_t *container, const char *list, const cha
 {
     const json_t *resources = json_object_get(container, "resources");
     const json_t *amount = json_object_get(json_object_get(resources, list), resource);
-    if (amount == NULL && strcmp(list, "requests") == 0)
+    if (amount == NULL && string_equal(list, "requests"))
         amount = json_object_get(json_object_get(resources, "limits"), resource);
     *ret_milli = model_quota_milli(amount);
     /* A node enforces no limit of 0, except for devices and huge pages. */
-    const bool is_unlimited = *ret_milli == 0 && strcmp(list, "limits") == 0 &&
-                              (strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0 ||
-                               strcmp(resource, "ephemeral-storage") == 0);
+    const bool is_unlimited = *ret_milli == 0 && string_equal(list, "limits") &&
+                              (string_equal(resource, "cpu") || string_equal(resource, "memory") ||
+                               string_equal(resource, "ephemeral-storage"));
     return amount != NULL && !is_unlimited;
 }
 
@@ -89,10 +90,10 @@ bool model_pod_level_amount(const json_t *pod_spec, const char *list, const char
 {
     const json_t *resources = json_object_get(pod_spec, "resources");
     const char *unset = NULL;
-    const bool is_default = strcmp(list, "requests") == 0 &&
+    const bool is_default = string_equal(list, "requests") &&
                             json_object_get(resources, "limits") != NULL &&
                             json_object_get(json_object_get(resources, list), resource) == NULL &&
-                            (strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0);
+                            (string_equal(resource, "cpu") || string_equal(resource, "memory"));
     if (!is_default || !is_requested_by_container(pod_spec, resource))
         return model_container_amount(pod_spec, list, resource, ret_milli);
     *ret_milli = model_containers_amount(pod_spec, list, resource, &unset);

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 /* Returns the member `key`, which is set to `empty` if it is missing. Takes ownership of `empty`.
@@ -50,7 +51,7 @@ const char *model_runtime_class_conflict(const json_t *class, const json_t *pod_
 
 json_t *model_runtime_class_builtin(const char *name)
 {
-    return strcmp(name, "nvidia") == 0
+    return string_equal(name, "nvidia")
                ? json_pack("{s:{s:s}, s:s}", "metadata", "name", name, "handler", name)
                : NULL;
 }
@@ -62,7 +63,7 @@ int model_runtime_class_check_handler(const json_t *class, struct error *error)
                                            "nvidia", "nvidia-cdi", "nvidia-legacy"};
     const char *handler = field_text(class, "handler");
     for (size_t i = 0; i < ARRAY_LENGTH(handlers); i++)
-        if (strcmp(handler, handlers[i]) == 0)
+        if (string_equal(handler, handlers[i]))
             return 0;
     return error_set(error, ERROR_UNSUPPORTED,
                      "RuntimeClass %s: no runtime for \"%s\" is configured; the supported handlers "

@@ -1,5 +1,6 @@
 /* Resolves names and gives every node a type. A node with a problem gets the type of errors, which
  * is compatible with all others, so that each problem is reported once. */
+#include "base/text.h"
 #include "syntax.h"
 
 /* The variables of the enclosing loops, innermost first. */
@@ -58,7 +59,7 @@ static const struct cel_type *undeclared(struct cel_compiler *compiler, const st
 
 static const struct scope *find_local(const struct scope *scope, const char *name)
 {
-    while (scope != NULL && strcmp(scope->name, name) != 0)
+    while (scope != NULL && !string_equal(scope->name, name))
         scope = scope->outer;
     return scope;
 }
@@ -84,7 +85,7 @@ static const struct cel_type *resolve_global(struct cel_compiler *compiler, stru
 {
     (void)cel_spend(&compiler->meter, 16 + compiler->variables_count * (1 + strlen(name) / 64));
     for (uint32_t i = 0; i < compiler->variables_count; i++) {
-        if (strcmp(compiler->variables[i].name, name) != 0)
+        if (!string_equal(compiler->variables[i].name, name))
             continue;
         node->kind = CEL_NODE_VARIABLE;
         node->first = NULL;
@@ -93,7 +94,7 @@ static const struct cel_type *resolve_global(struct cel_compiler *compiler, stru
         return cel_type_of_variable(compiler, &compiler->variables[i]);
     }
     for (enum cel_kind kind = CEL_NULL; kind <= CEL_CIDR; kind++) {
-        if (kind == CEL_OBJECT || strcmp(cel_kind_name(kind), name) != 0)
+        if (kind == CEL_OBJECT || !string_equal(cel_kind_name(kind), name))
             continue;
         node->kind = CEL_NODE_LITERAL;
         node->first = NULL;

@@ -1,5 +1,6 @@
 /* Equality and order. Numbers of different types compare by value. */
 #include "base/json_text.h"
+#include "base/text.h"
 #include "library.h"
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
@@ -82,7 +83,7 @@ bool cel_list_is_unordered(const struct cel_value *list)
 {
     const char *type =
         json_text(json_object_get(list->collection.schema, "x-kubernetes-list-type"));
-    return strcmp(type, "set") == 0 || strcmp(type, "map") == 0;
+    return string_equal(type, "set") || string_equal(type, "map");
 }
 
 /* As in Kubernetes, the left operand decides whether the order matters. */

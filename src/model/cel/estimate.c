@@ -1,8 +1,8 @@
 /* Estimates the cost of a checked tree, as it was before its constants were folded. */
 #include "estimate.h"
 
-#include "base/ascii.h"
 #include "base/minmax.h"
+#include "base/text.h"
 
 static struct cel_estimate estimate(struct cel_estimator *estimator, const struct cel_node *node);
 
@@ -46,7 +46,7 @@ struct call {
 
 static bool is_named(const struct call *call, const char *name)
 {
-    return strcmp(call->node->name, name) == 0;
+    return string_equal(call->node->name, name);
 }
 
 static uint64_t element_size(const struct call *call)

@@ -1,5 +1,6 @@
 /* The largest size of a value, from its schema or else from the size of a request. */
 #include "base/json_text.h"
+#include "base/text.h"
 #include "estimate.h"
 
 #define REQUEST_BYTES_MAX (3u << 20) /* In Kubernetes. */
@@ -44,7 +45,7 @@ struct cel_place cel_place_of_field(struct cel_estimator *estimator, struct cel_
                                             (const char *)property.data, property.size_bytes);
     if (place.kind == CEL_PLACE_NONE)
         return estimator->self;
-    if (place.kind == CEL_PLACE_RESOURCE && strcmp(name, "metadata") == 0)
+    if (place.kind == CEL_PLACE_RESOURCE && string_equal(name, "metadata"))
         return (struct cel_place){CEL_PLACE_METADATA, schema};
     if (schema == NULL && (place.kind == CEL_PLACE_RESOURCE || place.kind == CEL_PLACE_METADATA))
         return (struct cel_place){CEL_PLACE_NAME, NULL};
@@ -62,7 +63,7 @@ static uint64_t bytes_min(struct cel_meter *meter, const json_t *schema, size_t 
     if (kind == CEL_BOOL || kind == CEL_DURATION)
         return kind == CEL_BOOL ? 4 : 3;
     if (kind == CEL_TIMESTAMP)
-        return strcmp(json_text(json_object_get(schema, "format")), "date") == 0 ? 12 : 21;
+        return string_equal(json_text(json_object_get(schema, "format")), "date") ? 12 : 21;
     for (size_t i = 0; kind == CEL_OBJECT && i < json_array_size(required) &&
                        cel_descend(meter, depth, CEL_DEPTH_MAX) && cel_spend(meter, 32);
          i++) {

@@ -1,7 +1,7 @@
 /* Evaluates a checked tree. An error is a value, which && and || can discard. */
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "syntax.h"
 
@@ -162,7 +162,7 @@ static struct cel_value no_overload(const struct cel_node *node, const struct ce
     if (!cel_is_letter(node->name[0]) || string_in_list(node->name, methods))
         return cel_error(CEL_NO_OVERLOAD);
     buf_printf(&message, CEL_NO_OVERLOAD ": %s", node->name);
-    for (size_t i = 0; i < call->count && strcmp(node->name, "size") != 0; i++)
+    for (size_t i = 0; i < call->count && !string_equal(node->name, "size"); i++)
         buf_printf(&message, "%s%s%s", i == 0 ? "(" : ", ", cel_kind_name(call->arguments[i].kind),
                    i + 1 == call->count ? ")" : "");
     return cel_take_text(call->meter, CEL_ERROR, &message);
@@ -195,7 +195,7 @@ static struct cel_value run_call(struct cel_evaluation *evaluation, const struct
     struct cel_call call = {.meter = evaluation->meter, .arguments = arguments};
     const struct cel_overload *overload = node->candidates->overload;
     /* or() and orValue() need their argument only if the receiver is empty. */
-    const bool is_lazy = node->has_receiver && strncmp(node->name, "or", 2) == 0;
+    const bool is_lazy = node->has_receiver && string_has_prefix(node->name, "or");
     for (const struct cel_node *operand = node->first; operand != NULL; operand = operand->next) {
         const bool is_needed = !is_lazy || call.count == 0 ||
                                (arguments[0].kind == CEL_OPTIONAL && arguments[0].optional == NULL);

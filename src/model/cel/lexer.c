@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "syntax.h"
 

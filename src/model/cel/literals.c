@@ -1,10 +1,10 @@
 /* Checks and precomputes the constant parts of an expression whose types are correct. */
-#include "base/ascii.h"
+#include "base/text.h"
 #include "syntax.h"
 
 static bool is_call(const struct cel_node *node, const char *name)
 {
-    return node->kind == CEL_NODE_CALL && strcmp(node->name, name) == 0;
+    return node->kind == CEL_NODE_CALL && string_equal(node->name, name);
 }
 
 static bool is_string(const struct cel_node *node)
@@ -27,7 +27,7 @@ static void check_homogeneous(struct cel_compiler *compiler, const struct cel_no
         const char *type = entry_type(compiler, entry);
         if (*first == NULL)
             *first = type;
-        if (strcmp(*first, type) == 0)
+        if (string_equal(*first, type))
             continue;
         cel_report(compiler, entry->offset, "expected type '%s' but found '%s'", *first, type);
         if (node->kind == CEL_NODE_LIST)

@@ -1,6 +1,7 @@
 /* Recognizes the calls that are macros. cel-go expands most of them into a general fold. Here each
  * is a kind of loop, which loops.c runs at the cost of that expansion. */
 #include "base/array.h"
+#include "base/text.h"
 #include "syntax.h"
 
 static const struct cel_macro macros[] = {
@@ -46,7 +47,7 @@ static void expand_loop(struct cel_compiler *compiler, struct cel_node *call,
         cel_report(compiler, (first->kind != CEL_NODE_NAME ? first : last)->offset, "%s",
                    is_projection ? "argument is not an identifier"
                                  : "argument must be a simple name");
-    else if (first != last && strcmp(first->name, last->name) == 0)
+    else if (first != last && string_equal(first->name, last->name))
         cel_report(compiler, last->offset, "duplicate variable name: %s", last->name);
     call->kind = CEL_NODE_LOOP;
     call->macro = macro;
@@ -54,10 +55,10 @@ static void expand_loop(struct cel_compiler *compiler, struct cel_node *call,
 
 void cel_expand_macro(struct cel_compiler *compiler, struct cel_node *call)
 {
-    if (!call->has_receiver && call->count == 1 && strcmp(call->name, "has") == 0)
+    if (!call->has_receiver && call->count == 1 && string_equal(call->name, "has"))
         expand_has(compiler, call);
     for (size_t i = 0; i < ARRAY_LENGTH(macros) && call->has_receiver; i++)
-        if (strcmp(call->name, macros[i].name) == 0 &&
+        if (string_equal(call->name, macros[i].name) &&
             call->count == 2u + macros[i].variables_count + macros[i].has_filter)
             expand_loop(compiler, call, &macros[i]);
 }

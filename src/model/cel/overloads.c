@@ -1,6 +1,7 @@
 /* Finds the overloads that fit a call. */
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "syntax.h"
 
 /* The steps that a search of all libraries takes. */
@@ -77,7 +78,7 @@ static const struct cel_overload *next_overload(const char *name, size_t positio
     for (; position[0] < ARRAY_LENGTH(libraries); position[0]++, position[1] = 0) {
         const struct cel_library *library = libraries[position[0]];
         while (position[1] < library->count)
-            if (strcmp(library->overloads[position[1]++].name, name) == 0)
+            if (string_equal(library->overloads[position[1]++].name, name))
                 return &library->overloads[position[1] - 1];
     }
     return NULL;
@@ -121,7 +122,7 @@ const struct cel_type *cel_resolve_call(struct cel_compiler *compiler, struct ce
                 continue;
             const bool is_ambiguous =
                 result != NULL && result != type &&
-                strcmp(cel_type_name(compiler, result), cel_type_name(compiler, type)) != 0;
+                !string_equal(cel_type_name(compiler, result), cel_type_name(compiler, type));
             result = is_ambiguous ? CEL_SIMPLE(compiler, CEL_DYN) : type;
             struct cel_candidate *copy = CEL_NEW(&compiler->meter, struct cel_candidate);
             *copy = candidate;

@@ -93,7 +93,7 @@ static bool parse_suffix(const char *suffix, int64_t *ret_exponent, int *ret_bin
     const char *decimal = strchr(decimals, suffix[0]), *binary = strchr(binaries, suffix[0]);
     if (suffix[1] == '\0' && decimal != NULL)
         *ret_exponent = 3 * (decimal - decimals) + EXPONENT_MIN;
-    else if (strcmp(suffix + 1, "i") == 0 && binary != NULL)
+    else if (string_equal(suffix + 1, "i") && binary != NULL)
         *ret_binary = (int)(binary - binaries) + 1;
     else if ((suffix[0] | 0x20) == 'e')
         *ret_exponent = strtol(suffix + 1, &end, 10);

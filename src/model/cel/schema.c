@@ -1,6 +1,6 @@
 /* Derives types from a structural schema, only for the fields that an expression selects. */
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "syntax.h"
 
 bool cel_is_reserved(struct bytes word)
@@ -113,7 +113,7 @@ const struct cel_type *cel_type_of_field(struct cel_compiler *compiler,
     const struct bytes property = cel_unescape(&compiler->meter, bytes_of_string(name));
     const json_t *schema = json_object_getn(json_object_get(object->schema, "properties"),
                                             (const char *)property.data, property.size_bytes);
-    if (object->role == CEL_RESOURCE && strcmp(name, "metadata") == 0)
+    if (object->role == CEL_RESOURCE && string_equal(name, "metadata"))
         return object_new(compiler,
                           (struct cel_type){.name = path, .schema = schema, .role = CEL_METADATA});
     return type_of(compiler, schema, path, 0);

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "library.h"
 #include "units/time_zones.h"
 
@@ -123,7 +124,7 @@ bool cel_parse_timestamp(const char *text, struct cel_value *ret_value)
         text++;
         time.nanoseconds = (int32_t)take_fraction(&text, SECOND_NS);
     }
-    if (strcmp(text, "Z") != 0 && !parse_offset(text, &time.offset_seconds))
+    if (!string_equal(text, "Z") && !parse_offset(text, &time.offset_seconds))
         return false;
     time.seconds += clock[0] * 3600 + clock[1] * 60 + clock[2] - time.offset_seconds;
     *ret_value = timestamp_of(time);
@@ -160,7 +161,7 @@ bool cel_parse_duration(const char *text, bool has_days, struct cel_value *ret_v
     const bool is_negative = *text == '-';
     const char *at = text + (is_negative || *text == '+');
     __int128 total_ns = 0;
-    for (bool is_done = strcmp(at, "0") == 0; !is_done; is_done = *at == '\0') {
+    for (bool is_done = string_equal(at, "0"); !is_done; is_done = *at == '\0') {
         const char *start = at, *fraction = at + strspn(at, "0123456789");
         const bool has_whole = fraction > start;
         fraction += *fraction == '.';

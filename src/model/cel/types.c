@@ -1,5 +1,6 @@
 /* Infers types by unification, with cel-go's rules for dyn and null. */
 #include "base/array.h"
+#include "base/text.h"
 #include "syntax.h"
 
 struct cel_binding {
@@ -115,7 +116,7 @@ static bool unify(struct cel_compiler *compiler, const struct cel_type *a, const
     if (a->kind != b->kind || a->kind == CEL_TYPE)
         return a->kind == b->kind;
     if (a->kind == CEL_OBJECT)
-        return strcmp(a->name, b->name) == 0;
+        return string_equal(a->name, b->name);
     return unify(compiler, a->parameters[0], b->parameters[0], depth + 1) &&
            unify(compiler, a->parameters[1], b->parameters[1], depth + 1);
 }

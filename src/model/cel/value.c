@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "library.h"
 
 const char *cel_kind_name(enum cel_kind kind)
@@ -54,8 +55,8 @@ enum cel_kind cel_schema_kind(const json_t *schema)
     const char *type = json_text(json_object_get(schema, "type"));
     const char *format = json_text(json_object_get(schema, "format"));
     for (size_t i = 0; i < ARRAY_LENGTH(kinds) && *type != '\0'; i++) {
-        if (strcmp(type, kinds[i].type) != 0 ||
-            (kinds[i].format != NULL && strcmp(format, kinds[i].format) != 0))
+        if (!string_equal(type, kinds[i].type) ||
+            (kinds[i].format != NULL && !string_equal(format, kinds[i].format)))
             continue;
         const bool is_map = kinds[i].kind == CEL_OBJECT &&
                             json_is_object(json_object_get(schema, "additionalProperties"));

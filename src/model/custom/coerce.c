@@ -1,8 +1,8 @@
 /* Pruning and defaulting of custom objects. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/schema/limits.h"
 #include "structural.h"
@@ -50,7 +50,7 @@ static void prune(struct model_checker *checker, const json_t *schema, bool is_r
     {
         const struct model_path *at = MODEL_PATH_KEY(path, name);
         const json_t *member_schema = schema_member(schema, name);
-        if (is_embedded && strcmp(name, "metadata") == 0)
+        if (is_embedded && string_equal(name, "metadata"))
             prune_metadata(checker, member, at);
         else if ((is_resource || is_embedded) && string_in_list(name, resource_fields))
             continue;

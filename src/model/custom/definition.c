@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 
@@ -51,7 +52,7 @@ static void version_init(struct model_definition *definition, const json_t *spec
     info->name = field_text(names, "kind");
     info->plural = field_text(names, "plural");
     info->singular = field_text(names, "singular");
-    info->namespaced = strcmp(field_text(definition->spec, "scope"), "Namespaced") == 0;
+    info->namespaced = string_equal(field_text(definition->spec, "scope"), "Namespaced");
     info->scalable = field_at(spec, "subresources.scale") != NULL;
     info->selectable = version->selectable;
     buf_printf(&api_version, "%s/%s", info->group, info->version);
@@ -100,7 +101,7 @@ struct model_custom_version *model_definition_version(const struct model_definit
 {
     for (size_t i = 0; i < definition->versions_count; i++)
         if (definition->versions[i].is_served &&
-            strcmp(definition->versions[i].info.version, name) == 0)
+            string_equal(definition->versions[i].info.version, name))
             return &definition->versions[i];
     return NULL;
 }
@@ -109,7 +110,7 @@ struct model_custom_version *model_definition_api_version(const struct model_def
                                                           const char *api_version)
 {
     for (size_t i = 0; i < definition->versions_count; i++)
-        if (strcmp(definition->versions[i].api_version, api_version) == 0)
+        if (string_equal(definition->versions[i].api_version, api_version))
             return &definition->versions[i];
     return NULL;
 }
@@ -122,7 +123,7 @@ struct bytes model_definition_schema(struct bytes body, const char *version)
     for (size_t i = 0; i < MODEL_VERSIONS_MAX && (item = slice_item(versions, i)).size_bytes > 0;
          i++)
         if (slice_text(slice_member(item, "name"), name, sizeof(name)) &&
-            strcmp(name, version) == 0)
+            string_equal(name, version))
             return slice_member(slice_from_member(item, "schema"), "openAPIV3Schema");
     return (struct bytes){.data = NULL};
 }

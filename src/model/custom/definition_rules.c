@@ -68,14 +68,14 @@ static void check_names(struct model_checker *checker, json_t *names, const stru
         for (size_t at = 0; at < json_array_size(json_object_get(names, lists[i])); at++)
             check_label(checker, json_text(json_array_get(json_object_get(names, lists[i]), at)),
                         MODEL_PATH_INDEX(AT(path, lists[i]), at));
-    if (kind[0] != '\0' && strcmp(kind, field_text(names, "listKind")) == 0)
+    if (kind[0] != '\0' && string_equal(kind, field_text(names, "listKind")))
         REPORT(checker, AT(path, "listKind"), INVALID, "must differ from kind");
 }
 
 static bool is_in_domain(const char *group, const char *domain)
 {
     const size_t length = strlen(group), domain_length = strlen(domain);
-    return length >= domain_length && strcmp(group + length - domain_length, domain) == 0 &&
+    return length >= domain_length && string_equal(group + length - domain_length, domain) &&
            (length == domain_length || group[length - domain_length - 1] == '.');
 }
 
@@ -89,7 +89,7 @@ static void check_group(struct model_checker *checker, const json_t *object,
     const char *approval = schema_text(field_at(object, "metadata.annotations"), APPROVAL);
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "%s.%s", field_text(object, "spec.names.plural"), group);
-    if (strcmp(buf_text(&name), field_text(object, "metadata.name")) != 0)
+    if (!string_equal(buf_text(&name), field_text(object, "metadata.name")))
         REPORT(checker, AT(AT(root, "metadata"), "name"), INVALID,
                "must be spec.names.plural+\".\"+spec.group");
     if (group[0] == '\0')
@@ -290,7 +290,7 @@ static void check_versions(struct model_checker *checker, const json_t *versions
 
 static bool converts_by_webhook(const json_t *spec)
 {
-    return strcmp(field_text(spec, "conversion.strategy"), "Webhook") == 0;
+    return string_equal(field_text(spec, "conversion.strategy"), "Webhook");
 }
 
 static void check_review_versions(struct model_checker *checker, const json_t *names,

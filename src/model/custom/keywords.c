@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "structural.h"
 
 enum keyword_type {
@@ -95,7 +96,7 @@ static const struct model_schema_field rules = {.name = X_VALIDATIONS,
 static const struct keyword *find_keyword(const char *name)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(keywords); i++)
-        if (strcmp(keywords[i].name, name) == 0)
+        if (string_equal(keywords[i].name, name))
             return &keywords[i];
     return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
@@ -34,7 +35,7 @@ static struct model_schema_object *object_of(struct arena *arena, json_t *schema
     if (is_resource)
         fields[object->fields_count++] = metadata_field;
     JSON_OBJECT_FOREACH (name, property, properties) {
-        if (!is_resource || strcmp(name, "metadata") != 0)
+        if (!is_resource || !string_equal(name, "metadata"))
             fields[object->fields_count++] = field_of(arena, name, property);
     }
     if ((others != NULL || schema_has(schema, X_PRESERVE)) &&
@@ -67,7 +68,7 @@ static void describe_list(struct arena *arena, const json_t *schema,
     const json_t *keys = json_object_get(schema, X_LIST_KEYS);
     json_t *items = json_object_get(schema, "items");
     field->shape = MODEL_SHAPE_LIST;
-    if (strcmp(schema_text(schema, X_LIST_TYPE), "set") == 0)
+    if (string_equal(schema_text(schema, X_LIST_TYPE), "set"))
         field->merge_key = "";
     if (json_array_size(keys) == 0)
         return;
@@ -88,11 +89,11 @@ static struct model_schema_field field_of(struct arena *arena, const char *name,
 {
     struct model_schema_field field = {.name = name, .type = MODEL_TYPE_STRING};
     const char *type = schema_text(schema, "type");
-    if (strcmp(schema_text(schema, X_MAP_TYPE), "atomic") == 0)
+    if (string_equal(schema_text(schema, X_MAP_TYPE), "atomic"))
         return field;
-    if (strcmp(type, "array") == 0) {
+    if (string_equal(type, "array")) {
         describe_list(arena, schema, &field);
-    } else if (strcmp(type, "object") == 0) {
+    } else if (string_equal(type, "object")) {
         field.type = MODEL_TYPE_OBJECT;
         field.object = object_of(arena, schema, schema_has(schema, X_EMBEDDED));
     } else if (type[0] == '\0') {

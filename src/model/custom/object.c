@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
@@ -83,7 +83,7 @@ static void add_metadata(struct model_checker *checker, const struct model_custo
         json_object_get(write->document, "metadata")));
     json_auto_t *head =
         model_check_object(checker, model_kind_custom.schema, given, MODEL_PATH_ROOT);
-    if (strcmp(field_text(head, "apiVersion"), write->version->api_version) != 0)
+    if (!string_equal(field_text(head, "apiVersion"), write->version->api_version))
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "apiVersion"),
                            MODEL_REASON_INVALID, "must be %s, as in the URL",
                            write->version->api_version);

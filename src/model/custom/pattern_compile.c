@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "pattern.h"
 
 #define DEPTH_MAX     100

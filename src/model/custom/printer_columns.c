@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
@@ -48,13 +49,13 @@ static json_t *cell_of(const char *type, json_t *value, wall_ms_t now_wall_ms)
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (value == NULL || json_is_null(value))
         return NULL;
-    if (strcmp(type, "string") == 0)
+    if (string_equal(type, "string"))
         return text_cell(value);
-    if (strcmp(type, "date") == 0 && json_is_string(value))
+    if (string_equal(type, "date") && json_is_string(value))
         return json_string(timestamp_format_age(json_text(value), now_wall_ms, text));
-    bool fits = (strcmp(type, "integer") == 0 && json_is_integer(value)) ||
-                (strcmp(type, "number") == 0 && json_is_number(value)) ||
-                (strcmp(type, "boolean") == 0 && json_is_boolean(value));
+    bool fits = (string_equal(type, "integer") && json_is_integer(value)) ||
+                (string_equal(type, "number") && json_is_number(value)) ||
+                (string_equal(type, "boolean") && json_is_boolean(value));
     return fits ? json_incref(value) : NULL;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "schema/tables.h"
@@ -15,9 +16,9 @@ static const char *review_version(const struct model_definition *definition)
 {
     const json_t *names = field_at(definition->spec, "conversion.webhook.conversionReviewVersions");
     JSON_ARRAY_FOREACH (name, names) {
-        if (strcmp(json_text(name), "v1") == 0)
+        if (string_equal(json_text(name), "v1"))
             break;
-        if (strcmp(json_text(name), "v1beta1") == 0)
+        if (string_equal(json_text(name), "v1beta1"))
             return GROUP "v1beta1";
     }
     return GROUP "v1";
@@ -40,7 +41,7 @@ json_t *model_review_request(const struct model_definition *definition, const ch
 static int expect(const json_t *response, const char *path, const char *expected,
                   struct error *error)
 {
-    if (strcmp(field_text(response, path), expected) == 0)
+    if (string_equal(field_text(response, path), expected))
         return 0;
     return error_set(error, ERROR_INVALID, "expected %s \"%s\" in the response, got \"%.253s\"",
                      path, expected, field_text(response, path));
@@ -102,7 +103,7 @@ static int check_envelope(const json_t *request, const json_t *response, struct 
     const size_t count = json_array_size(field_at(response, "response.convertedObjects"));
     const size_t expected_count = json_array_size(field_at(request, "request.objects"));
     /* Version v1beta1 does not require a webhook to repeat these fields. */
-    if (strcmp(field_text(request, "apiVersion"), GROUP "v1") == 0 &&
+    if (string_equal(field_text(request, "apiVersion"), GROUP "v1") &&
         (expect(response, "apiVersion", GROUP "v1", error) < 0 ||
          expect(response, "kind", "ConversionReview", error) < 0 ||
          expect(response, "response.uid", field_text(request, "request.uid"), error) < 0))

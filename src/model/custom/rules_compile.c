@@ -22,13 +22,13 @@
 static struct cel_program *compile(struct rule *rule, const char *name, const char *type,
                                    struct cel_budget *budget)
 {
-    const bool is_message = strcmp(type, "string") == 0;
+    const bool is_message = string_equal(type, "string");
     struct cel_program *program = NULL;
     struct error error = ERROR_INIT;
     budget->steps_left -= PROGRAM_STEPS;
     if (cel_compile(schema_text(rule->spec, name), rule->variables, RULE_VARIABLES_COUNT, budget,
                     &program, &error) == 0 &&
-        strcmp(cel_program_type(program), type) == 0)
+        string_equal(cel_program_type(program), type))
         return program;
     rule->error = MEM_NEW(struct error);
     if (program != NULL)
@@ -220,7 +220,7 @@ static void check_programs(struct walk *walk, const struct node *node, const jso
 static bool has_type(const json_t *schema)
 {
     const json_t *others = json_object_get(schema, "additionalProperties");
-    if (strcmp(schema_text(schema, "type"), "array") == 0)
+    if (string_equal(schema_text(schema, "type"), "array"))
         return has_type(json_object_get(schema, "items"));
     if (json_is_object(others))
         return has_type(others);
@@ -277,7 +277,7 @@ static void check_node(struct walk *walk, const struct node *node)
     }
     inner.schema = json_object_get(schema, "items");
     inner.path = AT(node->path, "items");
-    if (inner.uncorrelatable == NULL && strcmp(schema_text(schema, X_LIST_TYPE), "map") != 0)
+    if (inner.uncorrelatable == NULL && !string_equal(schema_text(schema, X_LIST_TYPE), "map"))
         inner.uncorrelatable = node->path;
     check_node(walk, &inner);
 }

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "rules.h"
 
 /* The work of visiting a value, and of setting up an evaluation. */
@@ -29,7 +30,7 @@ struct subject {
 
 static bool is_map_list(const json_t *schema)
 {
-    return strcmp(schema_text(schema, X_LIST_TYPE), "map") == 0;
+    return string_equal(schema_text(schema, X_LIST_TYPE), "map");
 }
 
 /* ---- Ratcheting */
@@ -123,7 +124,7 @@ static void report_error(struct walk *walk, const struct subject *subject, const
         return;
     }
     walk->is_stopped = error->code == ERROR_LIMIT;
-    if (walk->is_stopped || strncmp(error->message, "no such overload", 16) == 0)
+    if (walk->is_stopped || string_has_prefix(error->message, "no such overload"))
         report(walk, subject, "'%s': %s for rule: %.*s", error->message,
                walk->is_stopped
                    ? "no further validation rules will be run due to call cost exceeds limit"
@@ -149,7 +150,7 @@ static enum model_reason append_reason(const struct subject *subject, const stru
                    {MODEL_REASON_INVALID, "Invalid value", true}};
     size_t i = 0;
     while (i + 1 < ARRAY_LENGTH(reasons) &&
-           strcmp(schema_text(rule->spec, "reason"), model_reason_name(reasons[i].reason)) != 0)
+           !string_equal(schema_text(rule->spec, "reason"), model_reason_name(reasons[i].reason)))
         i++;
     buf_append_text(text, reasons[i].text);
     if (reasons[i].shows_value)

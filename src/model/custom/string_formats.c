@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/cidr.h"
+#include "base/text.h"
 #include "pattern.h"
 #include "structural.h"
 #include "validation/formats.h"
@@ -89,7 +90,7 @@ static bool matches(const char *source, const char *text, int64_t *steps_left)
 bool structural_format_fits(const char *format, const char *text, int64_t *steps_left)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(formats) && format[0] != '\0'; i++)
-        if (strcmp(formats[i].name, format) == 0)
+        if (string_equal(formats[i].name, format))
             return (formats[i].pattern == NULL || matches(formats[i].pattern, text, steps_left)) &&
                    (formats[i].fits == NULL || formats[i].fits(text));
     return true;

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "pattern.h"
 #include "rules.h"
@@ -25,7 +25,7 @@ static const char *const junctors[] = {"allOf", "anyOf", "oneOf"};
 
 static bool is_type(const json_t *schema, const char *type)
 {
-    return strcmp(schema_text(schema, "type"), type) == 0;
+    return string_equal(schema_text(schema, "type"), type);
 }
 
 static bool has(const json_t *schema, const char *keyword)
@@ -131,7 +131,7 @@ static void check_set_items(struct walk *walk, const json_t *items, const struct
 {
     const char *keyword = is_type(items, "object") ? X_MAP_TYPE : X_LIST_TYPE;
     if ((is_type(items, "object") || has(items, X_LIST_TYPE)) &&
-        strcmp(schema_text(items, keyword), "atomic") != 0)
+        !string_equal(schema_text(items, keyword), "atomic"))
         REPORT(walk, AT(path, keyword), INVALID, "must be atomic in an item of a set");
 }
 
@@ -142,7 +142,7 @@ static void check_merge_types(struct walk *walk, const json_t *schema,
     static const char *const list_types[] = {"atomic", "map", "set", NULL};
     const char *list_type = schema_text(schema, X_LIST_TYPE);
     const json_t *items = json_object_get(schema, "items");
-    const bool is_map = strcmp(list_type, "map") == 0, is_set = strcmp(list_type, "set") == 0;
+    const bool is_map = string_equal(list_type, "map"), is_set = string_equal(list_type, "set");
     if (has(schema, X_MAP_TYPE)) {
         require_type(walk, schema, "object", X_MAP_TYPE, path);
         if (!string_in_list(schema_text(schema, X_MAP_TYPE), map_types))
@@ -236,7 +236,7 @@ static void check_junctors(struct walk *walk, const struct restriction *parent)
     struct restriction nested = *parent;
     for (size_t i = 0; i < ARRAY_LENGTH(junctors); i++) {
         const json_t *schemas = json_object_get(parent->schema, junctors[i]);
-        if (strcmp(junctors[i], "anyOf") == 0 && is_int_or_string_choice(schemas))
+        if (string_equal(junctors[i], "anyOf") && is_int_or_string_choice(schemas))
             continue;
         for (size_t at = 0; at < json_array_size(schemas); at++) {
             nested.schema = json_array_get(schemas, at);

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "pattern.h"
 #include "structural.h"
@@ -98,8 +99,8 @@ static void check_type(struct validation *validation, const struct subject *subj
 {
     const json_t *value = subject->value;
     const char *type = schema_text(subject->schema, "type");
-    bool fits = type[0] == '\0' || strcmp(type, type_of(value)) == 0 ||
-                (json_is_integer(value) && strcmp(type, "number") == 0);
+    bool fits = type[0] == '\0' || string_equal(type, type_of(value)) ||
+                (json_is_integer(value) && string_equal(type, "number"));
     if (schema_has(subject->schema, X_INT_OR_STRING)) {
         type = "integer,string";
         fits = json_is_integer(value) || json_is_string(value);
@@ -163,7 +164,7 @@ static void check_number(struct validation *validation, const struct subject *su
         report(validation, subject, MODEL_REASON_INVALID, "should be a multiple of %.15g",
                json_number_value(factor));
     /* One such value would make every list undecodable for the resource's controller. */
-    if (strcmp(schema_text(schema, "format"), "int32") == 0 &&
+    if (string_equal(schema_text(schema, "format"), "int32") &&
         (number < INT32_MIN || number > INT32_MAX))
         report(validation, subject, MODEL_REASON_INVALID,
                "must be of type integer with format int32");
@@ -259,9 +260,9 @@ static void check_list(struct validation *validation, const struct subject *subj
 {
     const json_t *schema = subject->schema, *list = subject->value;
     const char *type = schema_text(schema, X_LIST_TYPE);
-    const bool is_map = strcmp(type, "map") == 0;
+    const bool is_map = string_equal(type, "map");
     (void)check_count(validation, subject, json_array_size(list), "minItems", "maxItems", "items");
-    if (is_map || strcmp(type, "set") == 0)
+    if (is_map || string_equal(type, "set"))
         json_decref(index_items(validation, schema, list, subject->path));
     json_auto_t *old = index_items(validation, schema, is_map ? subject->old : NULL, NULL);
     for (size_t i = 0; i < json_array_size(list) && *validation->steps_left >= 0; i++) {

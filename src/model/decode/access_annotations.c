@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "forward_auth.h"
 #include "model/decode/ingress.h"
@@ -62,17 +61,17 @@ static bool is_count(const char *text)
 
 static bool is_basic(const char *text)
 {
-    return strcmp(text, "basic") == 0;
+    return string_equal(text, "basic");
 }
 
 static bool is_secret_type(const char *text)
 {
-    return strcmp(text, "auth-file") == 0 || strcmp(text, "auth-map") == 0;
+    return string_equal(text, "auth-file") || string_equal(text, "auth-map");
 }
 
 static bool is_satisfy(const char *text)
 {
-    return strcmp(text, "all") == 0 || strcmp(text, "any") == 0;
+    return string_equal(text, "all") || string_equal(text, "any");
 }
 
 /* Returns the name in "NAME" or "NAMESPACE/NAME". */
@@ -137,7 +136,7 @@ static const struct annotation {
 static const struct annotation *find_annotation(const char *name)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(annotations); i++)
-        if (strcmp(name, annotations[i].name) == 0)
+        if (string_equal(name, annotations[i].name))
             return &annotations[i];
     return NULL;
 }
@@ -204,7 +203,7 @@ void model_check_access(const struct kube_object_meta *metadata, model_access_re
         else if (!annotation->fits(pair.value))
             report(context, key, MODEL_REASON_INVALID, annotation->problem);
     }
-    if (allowlist != NULL && whitelist != NULL && strcmp(allowlist, whitelist) != 0)
+    if (allowlist != NULL && whitelist != NULL && !string_equal(allowlist, whitelist))
         report(context, KEY("whitelist-source-range"), MODEL_REASON_INVALID,
                "must not differ from allowlist-source-range, which is its newer name");
     check_authentication(metadata, report, context);
@@ -228,7 +227,7 @@ static void note_problem(void *context, const char *key, enum model_reason reaso
     if (decoding->access.is_closed)
         return;
     decoding->access.is_closed =
-        !string_has_prefix(key, KEY("limit-")) && strcmp(key, KEY("satisfy")) != 0;
+        !string_has_prefix(key, KEY("limit-")) && !string_equal(key, KEY("satisfy"));
     TEXT_FORMAT(text, "the annotation %.200s %s", key, message);
     decoding->access.problem = derive_text(decoding->decoder, text);
 }
@@ -256,7 +255,7 @@ static uint32_t decode_count(const struct kube_object_meta *metadata, const char
 static bool has_value(const struct kube_object_meta *metadata, const char *key, const char *value)
 {
     const char *text = value_of(metadata, key);
-    return text != NULL && strcmp(text, value) == 0;
+    return text != NULL && string_equal(text, value);
 }
 
 struct model_ingress_access model_decode_access(struct derivation *decoder,

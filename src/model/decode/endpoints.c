@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/integer.h"
+#include "base/text.h"
 #include "derive.h"
 #include "model/kind.h"
 
@@ -97,8 +98,8 @@ int model_endpoints_decode(struct bytes canonical, struct model_endpoints *ret_e
     struct model_endpoints endpoints = {.groups = MODEL_ARENA_ARRAY(&decoder.arena,
                                                                     struct model_endpoint_group,
                                                                     root->subsets.count + 1)};
-    if (strcmp(root->kind, model_kind_endpoints.name) == 0) {
-        const bool skips = strcmp(model_pairs_text(&meta->labels, LABEL_SKIP), "true") == 0;
+    if (string_equal(root->kind, model_kind_endpoints.name)) {
+        const bool skips = string_equal(model_pairs_text(&meta->labels, LABEL_SKIP), "true");
         endpoints.service = skips ? "" : derive_text(&decoder, meta->name);
         KUBE_FOREACH (subset, root->subsets)
             endpoints.groups[endpoints.groups_count++] = decode_subset(&decoder, subset);

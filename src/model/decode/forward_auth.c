@@ -7,7 +7,6 @@
 
 #include "base/address.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
 #include "schema/tables.h"
@@ -35,7 +34,7 @@ static void find_auth_service(struct auth_url *url)
     const char *first = strchr(url->host, '.');
     const char *second = first != NULL ? strchr(first + 1, '.') : NULL;
     if (second == NULL ||
-        (strcmp(second, ".svc") != 0 && strcmp(second, ".svc.cluster.local") != 0))
+        (!string_equal(second, ".svc") && !string_equal(second, ".svc.cluster.local")))
         return;
     TEXT_FORMAT(url->service, "%.*s", (int)(first - url->host), url->host);
     TEXT_FORMAT(url->namespace_name, "%.*s", (int)(second - first - 1), first + 1);

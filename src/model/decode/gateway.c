@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "gateway_rules.h"
 #include "kinds/common.h"
 #include "model/decode/address_pool.h"
@@ -86,7 +86,7 @@ bool model_ingress_key(const char *namespace_name, const char *name,
 
 bool model_gateway_ref_is(const struct model_gateway_ref *ref, const char *group, const char *kind)
 {
-    return strcmp(ref->group, group) == 0 && strcmp(ref->kind, kind) == 0;
+    return string_equal(ref->group, group) && string_equal(ref->kind, kind);
 }
 
 /* ---- Fields */
@@ -138,10 +138,10 @@ static void decode_allowed_namespaces(struct derivation *decoder,
     const char *from = allowed->namespaces->from;
     const struct kube_label_selector *selector = allowed->namespaces->selector;
     listener->selector = &kube_label_selector_unset;
-    listener->is_for_own_namespace = strcmp(from, "Same") == 0;
-    if (listener->is_for_own_namespace || strcmp(from, "All") == 0)
+    listener->is_for_own_namespace = string_equal(from, "Same");
+    if (listener->is_for_own_namespace || string_equal(from, "All"))
         return;
-    if (strcmp(from, "Selector") != 0)
+    if (!string_equal(from, "Selector"))
         derive_fail(decoder, "from");
     if (!selector->is_set)
         derive_fail(decoder, "selector");
@@ -161,7 +161,7 @@ static void decode_listener_tls(struct derivation *decoder, const struct kube_ga
     listener->certificate =
         model_gateway_ref(decoder, refs.count > 0 ? refs.items[0] : &kube_gateway_ref_unset,
                           (struct model_gateway_ref){"", "Secret", namespace_name, "", "", 0});
-    if (strcmp(tls->mode, "Terminate") != 0 || refs.count != 1 || tls->options.count > 0 ||
+    if (!string_equal(tls->mode, "Terminate") || refs.count != 1 || tls->options.count > 0 ||
         tls->frontend_validation.size_bytes > 0)
         listener->problem = (struct model_gateway_problem){
             "UnsupportedValue",
@@ -177,13 +177,13 @@ static void decode_listener(struct derivation *decoder, const struct kube_gatewa
     listener->name = model_gateway_text(decoder, "name", item->name);
     listener->hostname = model_gateway_text(decoder, "hostname", item->hostname);
     listener->port = (uint16_t)item->port;
-    listener->is_https = strcmp(protocol, "HTTPS") == 0;
+    listener->is_https = string_equal(protocol, "HTTPS");
     if (listener->hostname[0] != '\0')
         check_hostname(decoder, listener->hostname);
     decode_allowed_namespaces(decoder, allowed, listener);
     if (listener->is_https)
         decode_listener_tls(decoder, item->tls, namespace_name, listener);
-    if (listener->is_https || strcmp(protocol, "HTTP") == 0)
+    if (listener->is_https || string_equal(protocol, "HTTP"))
         decode_allowed_kinds(decoder, allowed, listener);
     else
         listener->problem = (struct model_gateway_problem){
@@ -201,7 +201,7 @@ static struct model_gateway_address decode_gateway_address(const struct kube_gat
     const uint32_t ip = model_ipv4_parse(value);
     return (struct model_gateway_address){
         .is_supported = spec->addresses.count <= 1 && (ip != 0 || value[0] == '\0') &&
-                        (type[0] == '\0' || strcmp(type, "IPAddress") == 0),
+                        (type[0] == '\0' || string_equal(type, "IPAddress")),
         .is_wanted = item->is_set || annotation[0] != '\0',
         .requested_ip = ip,
         .assigned_ip = model_ipv4_parse(annotation)};
@@ -249,8 +249,8 @@ static void decode_gateway_class(struct derivation *decoder, struct bytes text,
     KUBE_LOCAL(gateway_class_spec, spec, text);
     derive_fail(decoder, spec->is_set ? spec->invalid_field : "spec");
     class->is_for_shoal =
-        strcmp(model_gateway_text(decoder, "controllerName", spec->controller_name),
-               MODEL_GATEWAY_CONTROLLER) == 0;
+        string_equal(model_gateway_text(decoder, "controllerName", spec->controller_name),
+                     MODEL_GATEWAY_CONTROLLER);
     if (spec->parameters_ref.size_bytes > 0)
         class->problem = (struct model_gateway_problem){
             "InvalidParameters", "Shoal has no parameters; remove this field from the GatewayClass",

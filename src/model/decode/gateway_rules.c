@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 #include "validation/formats.h"
@@ -75,7 +75,7 @@ static bool rule_is_path(const char *path)
            strchr("?#", path[size_bytes]) == NULL)
         size_bytes++;
     return path[0] == '/' && path[size_bytes] == '\0' && size_bytes <= RULE_PATH_BYTES_MAX &&
-           strstr(path, "/../") == NULL && strcmp(strrchr(path, '/'), "/..") != 0;
+           strstr(path, "/../") == NULL && !string_equal(strrchr(path, '/'), "/..");
 }
 
 static bool rule_is_header(const char *name, const char *value)
@@ -100,7 +100,7 @@ static bool decode_match_values(const struct rule_decoder *state,
         const char *value = item->value;
         size_t first = 0;
         names[i] = item->name;
-        if (strcmp(item->type, "Exact") != 0)
+        if (!string_equal(item->type, "Exact"))
             return rule_rejects(state, "a header or query match whose type is not Exact");
         if (!rule_is_header(names[i], value))
             return rule_rejects(state, "a header or query match with an invalid name or value");
@@ -124,9 +124,9 @@ static bool decode_http_match(const struct rule_decoder *state,
     if (!slice_text(item->method, method, sizeof(method)) && item->method.size_bytes > 0)
         derive_fail(decoder, "method");
     match->path = derive_text(decoder, path->value);
-    match->exact = strcmp(type, "Exact") == 0;
+    match->exact = string_equal(type, "Exact");
     match->conditions.method = derive_text(decoder, method);
-    if (!match->exact && strcmp(type, "PathPrefix") != 0)
+    if (!match->exact && !string_equal(type, "PathPrefix"))
         return rule_rejects(state, "a path whose type is neither Exact nor PathPrefix");
     return decode_match_values(state, item->query_params, "queryParams", strcmp,
                                &match->conditions.parameters);
@@ -147,7 +147,7 @@ static bool decode_grpc_match(const struct rule_decoder *state,
     match->exact = method[0] != '\0';
     buf_printf(&path, "/%s%s%s", service, match->exact ? "/" : "", method);
     match->path = rule_keep(state, &path);
-    if (strcmp(wanted->type, "Exact") != 0)
+    if (!string_equal(wanted->type, "Exact"))
         return rule_rejects(state, "a method match whose type is not Exact");
     return service[0] != '\0' || !match->exact ||
            rule_rejects(state, "a method match without a service");
@@ -245,14 +245,14 @@ static const char *decode_new_url(const struct rule_decoder *state,
         (void)rule_rejects(state, "a filter with an invalid hostname");
     if (!path->is_set)
         return host;
-    rule->replaces_all = strcmp(type, "ReplaceFullPath") == 0;
+    rule->replaces_all = string_equal(type, "ReplaceFullPath");
     const char *text = rule->replaces_all ? path->replace_full_path : path->replace_prefix_match;
     size_t size_bytes = strlen(text);
     /* A prefix consists of whole segments, so its trailing slash means nothing. */
     while (!rule->replaces_all && size_bytes > 0 && text[size_bytes - 1] == '/')
         size_bytes--;
     rule->replacement = size_bytes > 0 ? model_arena_text(&decoder->arena, text, size_bytes) : "/";
-    if ((!rule->replaces_all && strcmp(type, "ReplacePrefixMatch") != 0) ||
+    if ((!rule->replaces_all && !string_equal(type, "ReplacePrefixMatch")) ||
         !rule_is_path(rule->replacement))
         (void)rule_rejects(state, "a filter with an invalid path");
     return host;
@@ -317,19 +317,19 @@ static void decode_filters(const struct rule_decoder *state,
     filters.count = model_gateway_count(decoder, "filters", filters.count, MODEL_GATEWAY_ITEMS_MAX);
     KUBE_FOREACH (filter, filters) {
         const char *type = filter->type;
-        if (strcmp(type, "RequestHeaderModifier") == 0)
+        if (string_equal(type, "RequestHeaderModifier"))
             decode_header_modifier(state, filter->request_header_modifier, &edits->request);
-        else if (strcmp(type, "ResponseHeaderModifier") == 0)
+        else if (string_equal(type, "ResponseHeaderModifier"))
             decode_header_modifier(state, filter->response_header_modifier, &edits->response);
-        else if (strcmp(type, "ExtensionRef") == 0)
+        else if (string_equal(type, "ExtensionRef"))
             state->rule->has_extension = true;
         else if (!is_of_rule)
             (void)rule_rejects(state, "a filter of a backend that is not a header modifier");
-        else if (strcmp(type, "RequestRedirect") == 0)
+        else if (string_equal(type, "RequestRedirect"))
             decode_redirect(state, filter->request_redirect);
-        else if (strcmp(type, "URLRewrite") == 0)
+        else if (string_equal(type, "URLRewrite"))
             decode_rewrite(state, filter->url_rewrite);
-        else if (strcmp(type, "RequestMirror") == 0)
+        else if (string_equal(type, "RequestMirror"))
             decode_mirror(state, filter->request_mirror);
         else
             (void)rule_rejects(state, "a filter of this type");

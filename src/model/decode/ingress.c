@@ -31,7 +31,7 @@ bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_re
     for (size_t i = 0; i < ARRAY_LENGTH(forms); i++) {
         size_t end_bytes = strlen(forms[i].end);
         if (path_bytes < end_bytes || path_bytes - end_bytes > plain_bytes ||
-            strcmp(path + path_bytes - end_bytes, forms[i].end) != 0)
+            !string_equal(path + path_bytes - end_bytes, forms[i].end))
             continue;
         *ret_path_bytes = path_bytes - end_bytes;
         *ret_rest = forms[i].rest;
@@ -65,7 +65,7 @@ bool model_ingress_percent(const char *text, uint32_t *ret_percent)
 {
     size_t digits_count = strspn(text, "0123456789");
     *ret_percent = (uint32_t)strtoul(text, NULL, 10);
-    return digits_count > 0 && digits_count <= 3 && strcmp(text + digits_count, "%") == 0 &&
+    return digits_count > 0 && digits_count <= 3 && string_equal(text + digits_count, "%") &&
            *ret_percent <= 100;
 }
 
@@ -80,7 +80,7 @@ static const char *annotation(const struct model_pairs *annotations, const char 
 
 static bool is_true(const char *text)
 {
-    return text != NULL && strcmp(text, "true") == 0;
+    return text != NULL && string_equal(text, "true");
 }
 
 static uint64_t seconds_of(const char *text, uint64_t default_s)
@@ -94,7 +94,7 @@ static void decode_protection(struct derivation *decoder, const struct model_pai
     const char *wanted = annotation(annotations, "ssl-redirect");
     if (is_true(annotation(annotations, "force-ssl-redirect")))
         ingress->redirect = MODEL_INGRESS_REDIRECT_ALL;
-    else if (wanted != NULL && strcmp(wanted, "false") == 0)
+    else if (wanted != NULL && string_equal(wanted, "false"))
         ingress->redirect = MODEL_INGRESS_REDIRECT_NONE;
     for (size_t i = 0; i < ingress->certificates_count; i++)
         ingress->certificates[i].requires_tls =
@@ -117,7 +117,7 @@ static void decode_options(const struct model_pairs *annotations, struct model_i
     if (size != NULL)
         (void)model_ingress_size(size, &ingress->body_bytes_max);
     const char *protocol = annotation(annotations, "backend-protocol");
-    ingress->backend_h2 = protocol != NULL && strcmp(protocol, "GRPC") == 0;
+    ingress->backend_h2 = protocol != NULL && string_equal(protocol, "GRPC");
 }
 
 static struct model_ingress_canary decode_canary(struct derivation *decoder,
@@ -232,7 +232,7 @@ static void list_hosts(struct derivation *decoder, struct model_ingress *ingress
         size_t known = 0;
         if (i > 0 && route->host == route[-1].host)
             continue;
-        while (known < count && strcmp(hosts[known].name, route->host) != 0)
+        while (known < count && !string_equal(hosts[known].name, route->host))
             known++;
         if (known < count)
             continue;
@@ -284,7 +284,7 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
 bool model_ingress_class_served(struct bytes body)
 {
     KUBE_LOCAL(ingress_class, class, body);
-    return strcmp(class->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
+    return string_equal(class->spec->controller, MODEL_INGRESS_CONTROLLER);
 }
 
 int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingress,

@@ -5,6 +5,7 @@
 
 #include "admission/resource_amounts.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "kube/reader.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
@@ -28,7 +29,7 @@ static void *owned(const void *part)
 bool model_amounts_are_valid(struct model_pairs amounts)
 {
     KUBE_FOREACH (amount, amounts)
-        if ((strcmp(amount.key, "cpu") == 0
+        if ((string_equal(amount.key, "cpu")
                  ? model_quantity_parse_milli
                  : model_quantity_parse_whole)(amount.value, &(uint64_t){0}) != MODEL_QUANTITY_OK)
             return false;
@@ -137,7 +138,7 @@ static bool resolve_containers(struct model_pod *pod)
 const struct model_volume *model_pod_volume(const struct model_pod *pod, const char *name)
 {
     for (size_t i = 0; i < pod->volumes_count; i++)
-        if (strcmp(pod->volumes[i].name, name) == 0)
+        if (string_equal(pod->volumes[i].name, name))
             return &pod->volumes[i];
     return NULL;
 }

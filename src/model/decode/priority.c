@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 /* The system classes are those of Kubernetes, which common cluster add-ons use. */
 const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT] = {
     {"shoal-preemptible", -1000, "Used for Jobs that run on capacity that no other pod needs."},
@@ -15,7 +17,8 @@ const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILT
 size_t model_priority_builtin_find(const char *name)
 {
     size_t i = 0;
-    while (i < MODEL_PRIORITY_BUILTINS_COUNT && strcmp(model_priority_builtins[i].name, name) != 0)
+    while (i < MODEL_PRIORITY_BUILTINS_COUNT &&
+           !string_equal(model_priority_builtins[i].name, name))
         i++;
     return i;
 }

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "derive.h"
 #include "encoding/json/json.h"
 #include "model/decode/address_pool.h"
@@ -19,8 +20,8 @@
 
 bool model_service_is_api(const char *namespace_name, const char *name)
 {
-    return strcmp(namespace_name, MODEL_API_SERVICE_NAMESPACE) == 0 &&
-           strcmp(name, MODEL_API_SERVICE_NAME) == 0;
+    return string_equal(namespace_name, MODEL_API_SERVICE_NAMESPACE) &&
+           string_equal(name, MODEL_API_SERVICE_NAME);
 }
 
 static void decode_ports(struct derivation *decoder, struct kube_service_port_list list,
@@ -171,7 +172,7 @@ bool model_service_wants_all_ports(const json_t *service)
 {
     const char *value =
         model_json_text(field_at(service, "metadata.annotations"), MODEL_ANNOTATION_ALL_PORTS);
-    return value != NULL && strcmp(value, "true") == 0;
+    return value != NULL && string_equal(value, "true");
 }
 
 static void decode_compose_settings(const struct kube_service *root, struct model_service *service)
@@ -179,11 +180,11 @@ static void decode_compose_settings(const struct kube_service *root, struct mode
     const bool is_of_project =
         model_pairs_get(&root->metadata->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL;
     service->all_ports =
-        strcmp(service_annotation(root, MODEL_ANNOTATION_ALL_PORTS), "true") == 0 &&
+        string_equal(service_annotation(root, MODEL_ANNOTATION_ALL_PORTS), "true") &&
         service->cluster_ip != 0 && service->selector.count > 0;
     service->has_tasks_name = is_of_project && (service->all_ports || service->headless);
     service->has_dotted_name =
-        strcmp(service_annotation(root, MODEL_ANNOTATION_DOTTED_NAME), "true") == 0;
+        string_equal(service_annotation(root, MODEL_ANNOTATION_DOTTED_NAME), "true");
     service->wants_loopback = is_of_project && service->type == KUBE_SERVICE_TYPE_LOAD_BALANCER;
 }
 
@@ -199,7 +200,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
         .namespace_name = derive_text(&decoder, root->metadata->namespace_name),
         .name = derive_text(&decoder, root->metadata->name),
         .type = spec->type,
-        .headless = strcmp(spec->cluster_ip, "None") == 0,
+        .headless = string_equal(spec->cluster_ip, "None"),
         .cluster_ip = model_ipv4_parse(spec->cluster_ip),
         .external_name = derive_text(&decoder, spec->external_name),
         .selector = derive_pairs(&decoder, spec->selector),
@@ -208,7 +209,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
         .publish_not_ready = spec->publish_not_ready_addresses,
         .external_local = spec->external_traffic_policy == KUBE_TRAFFIC_POLICY_LOCAL,
         .internal_local = spec->internal_traffic_policy == KUBE_TRAFFIC_POLICY_LOCAL,
-        .prefers_local = strcmp(spec->traffic_distribution, "PreferSameNode") == 0,
+        .prefers_local = string_equal(spec->traffic_distribution, "PreferSameNode"),
     };
     if (spec->cluster_ip[0] != '\0' && !service.headless && service.cluster_ip == 0)
         derive_fail(&decoder, "clusterIP");

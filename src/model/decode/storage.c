@@ -1,6 +1,7 @@
 /* Decodes PVCs and PersistentVolumes, and decides which can bind (model/object/volume.h). */
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -26,7 +27,7 @@ json_t *model_access_modes_encode(struct kube_access_mode_list modes)
 
 static const char *class_or_empty(const char *name)
 {
-    return strcmp(name, MODEL_CLASS_BUILTIN) != 0 ? name : "";
+    return !string_equal(name, MODEL_CLASS_BUILTIN) ? name : "";
 }
 
 static bool parse_storage(const struct model_pairs *resources, uint64_t *size_bytes)
@@ -48,7 +49,7 @@ model_access_modes_t model_claim_modes(const struct kube_persistent_volume_claim
 
 bool model_claim_awaits_data(const json_t *claim)
 {
-    return strcmp(field_text(claim, "status.phase"), "Bound") != 0 ||
+    return !string_equal(field_text(claim, "status.phase"), "Bound") ||
            field_true(claim, "status.shoal.reserved");
 }
 
@@ -78,7 +79,7 @@ static bool names_one_node(const struct kube_node_selector_term *term)
     KUBE_FOREACH (item, term->match_fields)
         is_named = is_named && item->operator== KUBE_OPERATOR_IN;
     KUBE_FOREACH (item, term->match_expressions)
-        is_named = is_named || (strcmp(item->key, "kubernetes.io/hostname") == 0 &&
+        is_named = is_named || (string_equal(item->key, "kubernetes.io/hostname") &&
                                 item->operator== KUBE_OPERATOR_IN && item->values.count == 1);
     return is_named;
 }
@@ -121,11 +122,11 @@ bool model_pv_deletes_data(const struct kube_persistent_volume *pv)
 static bool is_reserved_for(const struct model_pv *disk, const struct model_key *key,
                             const char *uid)
 {
-    bool same_namespace = strcmp(disk->claim->namespace_name, key->namespace_name) == 0;
+    bool same_namespace = string_equal(disk->claim->namespace_name, key->namespace_name);
     if (disk->claim->name[0] == '\0')
         return same_namespace || disk->claim->namespace_name[0] == '\0';
-    return same_namespace && strcmp(disk->claim->name, key->name) == 0 &&
-           (disk->claim->uid[0] == '\0' || strcmp(disk->claim->uid, uid) == 0);
+    return same_namespace && string_equal(disk->claim->name, key->name) &&
+           (disk->claim->uid[0] == '\0' || string_equal(disk->claim->uid, uid));
 }
 
 bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
@@ -133,16 +134,16 @@ bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
 {
     const bool named = claim->volume[0] != '\0';
     if (disk->is_external && disk->claim->uid[0] != '\0') /* The request may have grown since. */
-        return is_reserved_for(disk, key, uid) && strcmp(disk->claim->uid, uid) == 0 &&
-               (!named || strcmp(claim->volume, disk->name) == 0);
+        return is_reserved_for(disk, key, uid) && string_equal(disk->claim->uid, uid) &&
+               (!named || string_equal(claim->volume, disk->name));
     /* As in Kubernetes, a volume that names its PVC is exempt from the class and the selector. A
      * PVC may also name a volume without a class, even if it was given the default class. */
     const bool is_wanted =
         disk->claim->name[0] != '\0' ||
-        ((strcmp(claim->class, disk->class) == 0 || (named && disk->class[0] == '\0')) &&
+        ((string_equal(claim->class, disk->class) || (named && disk->class[0] == '\0')) &&
          (!claim->selects || model_selector_matches(claim->selector, &disk->labels)));
     return is_wanted && is_reserved_for(disk, key, uid) &&
-           (!named || strcmp(claim->volume, disk->name) == 0) &&
+           (!named || string_equal(claim->volume, disk->name)) &&
            claim->size_bytes <= disk->size_bytes && (claim->modes & ~disk->modes) == 0;
 }
 
@@ -160,7 +161,7 @@ bool model_reservation_holds(const struct kube_persistent_volume *volume,
         return false;
     /* What the PVC asks for only chooses a volume. As in Kubernetes, it may stop matching later. */
     const struct model_claim any = {.class = pvc.class, .volume = pvc.volume};
-    return (strcmp(disk.name, own) == 0 && !disk.is_external) ||
+    return (string_equal(disk.name, own) && !disk.is_external) ||
            model_pv_fits(&disk, &any, &key, model_uid_format(claim_uid, uid));
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "model/pod/volume_type.h"
 #include "volumes/source.h"
 
@@ -22,7 +23,7 @@ struct model_int_or_percent derive_share(struct derivation *decoder, bool is_set
     const size_t digits = strspn(value.text, "0123456789");
     const bool percent = value.text[0] != '\0';
     int64_t amount = value.number;
-    if (percent ? digits > 4 || strcmp(value.text + digits, "%") != 0 ||
+    if (percent ? digits > 4 || !string_equal(value.text + digits, "%") ||
                       !model_number_parse(value.text, digits, &amount)
                 : amount < 0)
         derive_fail(decoder, "a count or percentage");

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bisect.h"
+#include "base/text.h"
 
 const char *const model_protocol_names[] = {"TCP", "UDP", "SCTP", NULL};
 
@@ -10,15 +11,15 @@ const char *model_pairs_get(const struct model_pairs *pairs, const char *key)
 {
     size_t at;
     BISECT(at, pairs->count, strcmp(pairs->items[at].key, key) < 0);
-    return at < pairs->count && strcmp(pairs->items[at].key, key) == 0 ? pairs->items[at].value
-                                                                       : NULL;
+    return at < pairs->count && string_equal(pairs->items[at].key, key) ? pairs->items[at].value
+                                                                        : NULL;
 }
 
 bool model_pairs_contain(const struct model_pairs *pairs, const struct model_pairs *wanted)
 {
     for (size_t i = 0; i < wanted->count; i++) {
         const char *value = model_pairs_get(pairs, wanted->items[i].key);
-        if (value == NULL || strcmp(value, wanted->items[i].value) != 0)
+        if (value == NULL || !string_equal(value, wanted->items[i].value))
             return false;
     }
     return true;
@@ -48,14 +49,14 @@ bool model_selector_matches(const struct kube_label_selector *selector,
 
 static bool any_address(const char *ip)
 {
-    return ip[0] == '\0' || strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0;
+    return ip[0] == '\0' || string_equal(ip, "0.0.0.0") || string_equal(ip, "::");
 }
 
 bool model_host_port_conflicts(const struct model_host_port *a, const struct model_host_port *b)
 {
     return a->port == b->port && a->protocol == b->protocol &&
            (any_address(a->host_ip) || any_address(b->host_ip) ||
-            strcmp(a->host_ip, b->host_ip) == 0);
+            string_equal(a->host_ip, b->host_ip));
 }
 
 bool model_toleration_matches(const struct kube_toleration *toleration, const char *taint_key,
@@ -63,16 +64,16 @@ bool model_toleration_matches(const struct kube_toleration *toleration, const ch
 {
     if (toleration->effect != KUBE_TAINT_EFFECT_UNSET && toleration->effect != effect)
         return false;
-    if (toleration->key[0] != '\0' && strcmp(toleration->key, taint_key) != 0)
+    if (toleration->key[0] != '\0' && !string_equal(toleration->key, taint_key))
         return false;
     return toleration->operator== KUBE_TOLERATION_OPERATOR_EXISTS ||
-           strcmp(toleration->value, taint_value) == 0;
+        string_equal(toleration->value, taint_value);
 }
 
 bool model_strings_contain(const struct model_strings *strings, const char *text)
 {
     KUBE_FOREACH (item, *strings)
-        if (strcmp(item, text) == 0)
+        if (string_equal(item, text))
             return true;
     return false;
 }

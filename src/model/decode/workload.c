@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/json_skip.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
@@ -113,7 +114,7 @@ static void apply_admission_rules(struct derivation *decoder, struct bytes templ
     if (spec == NULL)
         derive_fail(decoder, "the pod template");
     workload->privileges = model_pod_privileges(pod);
-    workload->best_effort = strcmp(model_qos_class(spec), "BestEffort") == 0;
+    workload->best_effort = string_equal(model_qos_class(spec), "BestEffort");
     workload->requests.cpu_milli = size.cpu_request_milli;
     workload->requests.memory_bytes = size.memory_request_bytes;
 }
@@ -133,9 +134,9 @@ static struct model_workload derive_head(struct derivation *decoder,
                        (info->standalone ||
                         model_strings_contain(&meta->finalizers, MODEL_FINALIZER_FOREGROUND)),
         .packs =
-            strcmp(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_PLACEMENT), "pack") == 0,
+            string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_PLACEMENT), "pack"),
         .no_rebalance =
-            strcmp(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_REBALANCE), "never") == 0,
+            string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_REBALANCE), "never"),
     };
 }
 

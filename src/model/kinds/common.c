@@ -6,6 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/decode/endpoints.h"
 #include "model/decode/workload.h"
 #include "model/units/cron.h"
@@ -32,7 +33,7 @@ void model_column_fill(const struct model_column *column, const json_t *object,
             buf_append_text(&cell->text, json_text(value));
         else if (strstr(column->type, "integer") != NULL)
             buf_append_text(&cell->text, "0");
-        else if (strcmp(column->type, "boolean") == 0)
+        else if (string_equal(column->type, "boolean"))
             buf_append_text(&cell->text, "false");
     }
     if (cell->text.size_bytes == 0)
@@ -106,7 +107,7 @@ static void describe_mismatch(const struct kube_label_selector *selector,
     for (size_t i = 0; i < selector->match_labels.count; i++) {
         const struct model_pair *wanted = &selector->match_labels.items[i];
         const char *value = model_pairs_get(labels, wanted->key);
-        if (value == NULL || strcmp(value, wanted->value) != 0) {
+        if (value == NULL || !string_equal(value, wanted->value)) {
             buf_printf(text, ", which requires %s: %s", wanted->key, wanted->value);
             return;
         }
@@ -142,7 +143,7 @@ void model_check_long_running(struct model_checker *checker, const json_t *objec
     if (json_object_get(object, "selector") != NULL && template != NULL &&
         model_check_has_no_errors(checker))
         model_check_selection(checker, object, path);
-    if (restart != NULL && strcmp(restart, "Always") != 0)
+    if (restart != NULL && !string_equal(restart, "Always"))
         model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
                            MODEL_REASON_NOT_SUPPORTED, "must be Always in a %s", kind);
     if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)

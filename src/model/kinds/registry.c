@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -82,7 +81,7 @@ const struct model_kind_info *model_kind_find(const char *typed)
 const struct model_kind_info *model_kind_find_api(const char *api_version, const char *kind)
 {
     for (size_t i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
-        if (strcmp(kinds[i]->api_version, api_version) == 0 && strcmp(kinds[i]->name, kind) == 0)
+        if (string_equal(kinds[i]->api_version, api_version) && string_equal(kinds[i]->name, kind))
             return kinds[i];
     return NULL;
 }
@@ -91,15 +90,15 @@ const struct model_legacy_version *model_kind_legacy_version(const struct model_
                                                              const char *group, const char *version)
 {
     const struct model_legacy_version *legacy = info->legacy_version;
-    bool matches = legacy != NULL && strcmp(legacy->version, version) == 0 &&
-                   strcmp(legacy->group != NULL ? legacy->group : info->group, group) == 0;
+    bool matches = legacy != NULL && string_equal(legacy->version, version) &&
+                   string_equal(legacy->group != NULL ? legacy->group : info->group, group);
     return matches ? legacy : NULL;
 }
 
 bool model_kind_has_version(const struct model_kind_info *info, const char *group,
                             const char *version)
 {
-    return (strcmp(info->group, group) == 0 && strcmp(info->version, version) == 0) ||
+    return (string_equal(info->group, group) && string_equal(info->version, version)) ||
            model_kind_legacy_version(info, group, version) != NULL;
 }
 
@@ -108,7 +107,7 @@ const struct model_kind_info *model_kind_find_resource(const char *group, const 
 {
     for (size_t i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (model_kind_has_version(kinds[i], group, version) &&
-            strcmp(kinds[i]->plural, plural) == 0)
+            string_equal(kinds[i]->plural, plural))
             return kinds[i];
     return NULL;
 }
@@ -160,8 +159,8 @@ bool model_group_is_custom(const char *group)
         return false;
     for (size_t i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_legacy_version *legacy = kinds[i]->legacy_version;
-        if (strcmp(kinds[i]->group, group) == 0 ||
-            (legacy != NULL && legacy->group != NULL && strcmp(legacy->group, group) == 0))
+        if (string_equal(kinds[i]->group, group) ||
+            (legacy != NULL && legacy->group != NULL && string_equal(legacy->group, group)))
             return false;
     }
     return true;

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 
@@ -126,8 +127,8 @@ static const struct {
 static size_t find(const char *api_version, const char *kind)
 {
     size_t i = 0;
-    while (i < VERSIONS_COUNT && (strcmp(versions[i].kind, kind) != 0 ||
-                                  strcmp(versions[i].api_version, api_version) != 0))
+    while (i < VERSIONS_COUNT && (!string_equal(versions[i].kind, kind) ||
+                                  !string_equal(versions[i].api_version, api_version)))
         i++;
     return i;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 
 #define ADVICE_INGRESS  "use an Ingress for hosts, paths and certificates; every node serves it"
 #define ADVICE_SNAPSHOT "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
@@ -31,7 +32,7 @@ static const struct {
 const char *model_unsupported_advice(const char *kind)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(advice); i++)
-        if (strcmp(advice[i].kind, kind) == 0)
+        if (string_equal(advice[i].kind, kind))
             return advice[i].instead;
     return NULL;
 }

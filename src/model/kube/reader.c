@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/json_skip.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 
@@ -103,7 +104,7 @@ static bool read_enum(struct reader *reader, const char *const *names, uint32_t 
     if (!slice_text(read_quoted(reader), name, sizeof(name)))
         return false;
     for (*ret_index = 0; names[*ret_index] != NULL; ++*ret_index)
-        if (strcmp(names[*ret_index], name) == 0)
+        if (string_equal(names[*ret_index], name))
             return true;
     return false;
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_writer.h"
 #include "reader.h"
 
@@ -99,7 +100,7 @@ int kube_check(const void *value, struct error *error)
 const void *kube_find(const void *items, size_t count, size_t offset, const char *text)
 {
     for (const void *const *item = items; count > 0; item++, count--)
-        if (strcmp(*(const char *const *)((const char *)*item + offset), text) == 0)
+        if (string_equal(*(const char *const *)((const char *)*item + offset), text))
             return *item;
     return NULL;
 }

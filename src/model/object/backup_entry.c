@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/first_name.h"
 #include "model/pod/qos.h"
@@ -25,7 +26,7 @@ static bool describes_host(const char *name)
                                         MODEL_LABEL_GPU_MEMORY,     MODEL_LABEL_GPU_COUNT,
                                         MODEL_TAINT_MEMORY_PRESSURE};
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
-        if (strcmp(names[i], name) == 0)
+        if (string_equal(names[i], name))
             return true;
     return false;
 }
@@ -38,7 +39,7 @@ static bool takes_saved(struct node_merge *merge, const char *name, const json_t
         return false;
     /* The successor of a renamed node gets the pods that select its first name. */
     const bool is_default =
-        strcmp(name, MODEL_LABEL_FIRST_NAME) == 0 && json_equal(current, merge->node_name);
+        string_equal(name, MODEL_LABEL_FIRST_NAME) && json_equal(current, merge->node_name);
     if (current != NULL && !is_default && !merge->overwrites) {
         buf_printf(merge->kept, "%s%s", merge->kept->size_bytes > 0 ? ", " : "", name);
         return false;

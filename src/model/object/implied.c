@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -105,23 +106,23 @@ static const struct implied autoscaler_rows[] = {
 
 static bool is_load_balancer(const json_t *spec)
 {
-    return strcmp(field_text(spec, "type"), "LoadBalancer") == 0;
+    return string_equal(field_text(spec, "type"), "LoadBalancer");
 }
 
 static bool has_client_affinity(const json_t *spec)
 {
-    return strcmp(field_text(spec, "sessionAffinity"), "ClientIP") == 0;
+    return string_equal(field_text(spec, "sessionAffinity"), "ClientIP");
 }
 
 bool model_service_is_name_only(const json_t *spec)
 {
-    return strcmp(field_text(spec, "clusterIP"), "None") == 0 &&
+    return string_equal(field_text(spec, "clusterIP"), "None") &&
            json_object_size(json_object_get(spec, "selector")) == 0;
 }
 
 static bool has_one_family(const json_t *spec)
 {
-    return spec != NULL && strcmp(field_text(spec, "type"), "ExternalName") != 0 &&
+    return spec != NULL && !string_equal(field_text(spec, "type"), "ExternalName") &&
            !model_service_is_name_only(spec);
 }
 
@@ -165,7 +166,7 @@ static json_t *default_in(const struct implied *row, const json_t *parent)
         return json_incref(json_object_get(parent, row->alias_of));
     if (row->when != NULL && !row->when(parent))
         return NULL;
-    if (strcmp(row->value, "{}") == 0)
+    if (string_equal(row->value, "{}"))
         return json_object();
     if (row->value[0] != '{' && row->value[0] != '=')
         return json_string(row->value);
@@ -205,7 +206,7 @@ static const json_t *counterpart(const json_t *stored, const json_t *item, size_
 {
     const char *name = field_text(item, "name");
     const json_t *same_index = json_array_get(stored, index);
-    if (name[0] == '\0' || strcmp(field_text(same_index, "name"), name) == 0)
+    if (name[0] == '\0' || string_equal(field_text(same_index, "name"), name))
         return same_index;
     return index < SEARCHED_ITEMS_MAX && json_array_size(stored) <= SEARCHED_ITEMS_MAX
                ? field_find(stored, "name", name)

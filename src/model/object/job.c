@@ -2,18 +2,19 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 bool model_job_is_external(const json_t *spec)
 {
     const char *name = field_text(spec, "managedBy");
-    return name[0] != '\0' && strcmp(name, "kubernetes.io/job-controller") != 0;
+    return name[0] != '\0' && !string_equal(name, "kubernetes.io/job-controller");
 }
 
 static bool job_condition_holds(const struct kube_job_status *status, const char *type)
 {
     const struct kube_job_condition *condition = KUBE_FIND(status->conditions, type, type);
-    return condition != NULL && strcmp(condition->status, "True") == 0;
+    return condition != NULL && string_equal(condition->status, "True");
 }
 
 const char *model_job_result(const struct kube_job_status *status)

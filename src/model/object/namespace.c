@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_list.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -14,7 +15,7 @@ const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT] = {
 bool namespace_is_builtin(const char *name)
 {
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
-        if (strcmp(name, namespaces_builtin[i]) == 0)
+        if (string_equal(name, namespaces_builtin[i]))
             return true;
     return false;
 }

@@ -164,7 +164,7 @@ bool model_replication_decode(const struct kube_volume_replication_spec *spec,
         .epoch = (uint32_t)spec->epoch,
         .replicas = (uint32_t)spec->replicas,
         .interval_ms = (uint32_t)spec->interval_ms,
-        .fails_over = strcmp(spec->failover, "automatic") == 0,
+        .fails_over = string_equal(spec->failover, "automatic"),
         .group = parse_id(spec->group),
         .idle_id = (uint32_t)spec->idle,
     };

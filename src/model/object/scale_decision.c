@@ -150,10 +150,10 @@ bool model_metric_needs_adapter(const struct kube_metric_spec *metric)
     const struct model_kind_info *info =
         model_kind_find_api(version[0] != '\0' ? version : "v1", object->described_object->kind);
     const char *name = object->metric->name;
-    const bool counts_requests =
-        (info == &model_kind_ingress || info == &model_kind_service) &&
-        (strcmp(name, MODEL_METRIC_REQUESTS) == 0 || strcmp(name, MODEL_METRIC_CONCURRENCY) == 0) &&
-        !object->metric->selector->is_set;
+    const bool counts_requests = (info == &model_kind_ingress || info == &model_kind_service) &&
+                                 (string_equal(name, MODEL_METRIC_REQUESTS) ||
+                                  string_equal(name, MODEL_METRIC_CONCURRENCY)) &&
+                                 !object->metric->selector->is_set;
     return !metric->resource->is_set && !metric->container_resource->is_set && !counts_requests;
 }
 

@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "validation/formats.h"
@@ -52,15 +53,15 @@ static const char *take_condition(const char *text, struct model_query_term *ter
         term->exists = true;
         return text;
     }
-    if (*text == '=' || strncmp(text, "!=", 2) == 0) {
+    if (*text == '=' || string_has_prefix(text, "!=")) {
         term->negated = *text == '!';
         text = take_word(skip(text + (text[1] == '=' ? 2 : 1)), &word);
         add_value(term, word);
         return text;
     }
     text = take_word(text, &word);
-    term->negated = strcmp(word, "notin") == 0;
-    bool known = term->negated || strcmp(word, "in") == 0;
+    term->negated = string_equal(word, "notin");
+    bool known = term->negated || string_equal(word, "in");
     mem_free(word);
     return known ? take_set(text, term) : NULL;
 }
@@ -123,13 +124,13 @@ static const struct {
 static bool is_selectable(const struct model_kind_info *kind, const char *name)
 {
     for (const char *const *at = kind->selectable; at != NULL && *at != NULL; at++)
-        if (strcmp(*at, name) == 0)
+        if (string_equal(*at, name))
             return true;
     /* As in Kubernetes, a cluster-scoped kind has this field only if it has no fields of its
      * own. */
-    if (strcmp(name, "metadata.namespace") == 0)
+    if (string_equal(name, "metadata.namespace"))
         return kind->namespaced || kind->selectable == NULL;
-    return strcmp(name, "metadata.name") == 0;
+    return string_equal(name, "metadata.name");
 }
 
 /* Reads a value up to the next comma. A backslash escapes a backslash, comma or equals sign.
@@ -188,12 +189,12 @@ static const char *field_value(const json_t *object, const char *name, bool is_c
 {
     const char *path = name, *absent = "";
     for (size_t i = 0; i < ARRAY_LENGTH(special_fields); i++)
-        if (!is_custom && strcmp(special_fields[i].name, name) == 0) {
+        if (!is_custom && string_equal(special_fields[i].name, name)) {
             path = special_fields[i].path != NULL ? special_fields[i].path : name;
             absent = special_fields[i].absent;
         }
     /* An Event that was written as events.k8s.io/v1 names its source in another field. */
-    if (!is_custom && strcmp(name, "source") == 0)
+    if (!is_custom && string_equal(name, "source"))
         absent = field_text(object, "reportingComponent");
     const json_t *value = field_at(object, path);
     if (json_is_boolean(value))
@@ -256,7 +257,7 @@ static bool holds(const struct model_query_term *term, const char *value)
 {
     bool among = term->exists && value != NULL;
     for (size_t i = 0; i < term->values_count && value != NULL; i++)
-        among = among || strcmp(term->values[i], value) == 0;
+        among = among || string_equal(term->values[i], value);
     return among != term->negated;
 }
 
@@ -276,7 +277,8 @@ bool model_query_matches(const struct model_query *query, const json_t *object)
 
 static bool is_identity(const struct model_query_term *term)
 {
-    return strcmp(term->key, "metadata.name") == 0 || strcmp(term->key, "metadata.namespace") == 0;
+    return string_equal(term->key, "metadata.name") ||
+           string_equal(term->key, "metadata.namespace");
 }
 
 bool model_query_can_change(const struct model_query *query)
@@ -320,7 +322,7 @@ void model_attributes_write(const struct model_kind_info *kind, const json_t *ob
 static const char *label_attribute(struct bytes attributes, const char *key)
 {
     const char *at = (const char *)attributes.data;
-    while (*at != '\0' && strcmp(at, key) != 0)
+    while (*at != '\0' && !string_equal(at, key))
         at = next_attribute(next_attribute(at));
     return *at != '\0' ? next_attribute(at) : NULL;
 }
@@ -332,16 +334,16 @@ static const char *field_attribute(const struct model_kind_info *kind, struct by
     while (*at != '\0')
         at = next_attribute(next_attribute(at));
     at = next_attribute(at);
-    if (strcmp(field, "metadata.name") == 0)
+    if (string_equal(field, "metadata.name"))
         return at;
     at = next_attribute(at);
-    if (strcmp(field, "metadata.namespace") == 0)
+    if (string_equal(field, "metadata.namespace"))
         return at;
     for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++) {
         at = next_attribute(at);
         if (at == (const char *)attributes.data + attributes.size_bytes)
             break; /* A definition has gained selectable fields since these were written. */
-        if (strcmp(field, *name) == 0)
+        if (string_equal(field, *name))
             return at;
     }
     return "";

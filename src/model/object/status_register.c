@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"

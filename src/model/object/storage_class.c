@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 
@@ -19,7 +20,7 @@ struct model_class model_class_decode(const struct kube_storage_class *class)
         .is_external = strlen(class->provisioner) <= MODEL_DRIVER_CHARS_MAX &&
                        model_provisioner_is_external(class->provisioner),
         .is_immediate = class->volume_binding_mode != KUBE_BINDING_MODE_WAIT_FOR_FIRST_CONSUMER,
-        .provisions = strcmp(class->provisioner, "kubernetes.io/no-provisioner") != 0,
+        .provisions = !string_equal(class->provisioner, "kubernetes.io/no-provisioner"),
         .allows_expansion = class->allow_volume_expansion,
     };
 }
@@ -27,8 +28,8 @@ struct model_class model_class_decode(const struct kube_storage_class *class)
 bool model_class_is_default(const struct kube_storage_class *class)
 {
     const struct model_pairs *annotations = &class->metadata->annotations;
-    return strcmp(model_pairs_text(annotations, MODEL_ANNOTATION_DEFAULT_CLASS), "true") == 0 ||
-           strcmp(model_pairs_text(annotations, ANNOTATION_DEFAULT_CLASS_BETA), "true") == 0;
+    return string_equal(model_pairs_text(annotations, MODEL_ANNOTATION_DEFAULT_CLASS), "true") ||
+           string_equal(model_pairs_text(annotations, ANNOTATION_DEFAULT_CLASS_BETA), "true");
 }
 
 bool model_claim_lacks_class(const json_t *claim)

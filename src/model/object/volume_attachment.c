@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 
 bool model_volume_is_external(const struct kube_persistent_volume *volume)
@@ -23,7 +24,7 @@ bool model_volume_is_exclusive(const struct kube_persistent_volume *volume)
 bool model_volume_is_released(const struct kube_persistent_volume *volume)
 {
     const char *uid = model_pairs_text(&volume->metadata->annotations, MODEL_ANNOTATION_RELEASED);
-    return uid[0] != '\0' && strcmp(uid, volume->spec->claim_ref->uid) == 0;
+    return uid[0] != '\0' && string_equal(uid, volume->spec->claim_ref->uid);
 }
 
 uint64_t model_volume_pinned_node(const struct kube_persistent_volume *volume,
@@ -41,7 +42,7 @@ uint64_t model_volume_pinned_node(const struct kube_persistent_volume *volume,
 bool model_volume_sources_match(const struct kube_csi_persistent_volume_source *a,
                                 const struct kube_csi_persistent_volume_source *b)
 {
-    return strcmp(a->volume_handle, b->volume_handle) == 0 && strcmp(a->driver, b->driver) == 0;
+    return string_equal(a->volume_handle, b->volume_handle) && string_equal(a->driver, b->driver);
 }
 
 static void hash_volume(const struct kube_persistent_volume *volume, const char *suffix,

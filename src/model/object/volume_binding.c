@@ -17,7 +17,7 @@
 
 bool model_driver_is_external(const char *driver)
 {
-    return driver[0] != '\0' && strcmp(driver, MODEL_VOLUME_DRIVER) != 0;
+    return driver[0] != '\0' && !string_equal(driver, MODEL_VOLUME_DRIVER);
 }
 
 bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
@@ -192,7 +192,7 @@ bool model_pv_set_node(json_t *volume, const char *node_name)
     const char *now = json_string_value(json_array_get(values, 0));
     return now != NULL && field_at(volume, "spec.csi") != NULL &&
            !model_driver_is_external(field_text(volume, "spec.csi.driver")) &&
-           strcmp(now, node_name) != 0 &&
+           !string_equal(now, node_name) &&
            json_array_set_new(values, 0, json_string(node_name)) == 0;
 }
 
@@ -205,7 +205,7 @@ void model_cell_access_modes(const json_t *modes, struct model_cell *cell)
     for (size_t name = 0; name < ARRAY_LENGTH(names); name++)
         JSON_ARRAY_FOREACH (item, modes) {
             const char *mode = json_string_value(item);
-            if (mode != NULL && strcmp(mode, names[name][0]) == 0)
+            if (mode != NULL && string_equal(mode, names[name][0]))
                 buf_printf(&cell->text, "%s%s", cell->text.size_bytes > 0 ? "," : "",
                            names[name][1]);
         }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
@@ -40,9 +41,9 @@ static int parse_count(const char *text, uint32_t min, uint32_t max, uint32_t *r
 static int parse_choice(const char *text, const char *yes, const char *no, bool *ret_choice,
                         struct error *error)
 {
-    if (strcmp(text, yes) != 0 && strcmp(text, no) != 0)
+    if (!string_equal(text, yes) && !string_equal(text, no))
         return error_set(error, ERROR_INVALID, "must be \"%s\" or \"%s\"", yes, no);
-    *ret_choice = strcmp(text, yes) == 0;
+    *ret_choice = string_equal(text, yes);
     return 0;
 }
 
@@ -136,7 +137,7 @@ static int parse_filesystem(const char *text, struct model_volume_policy *policy
                                         [MODEL_FILESYSTEM_DEDICATED] = "dedicated",
                                         [MODEL_FILESYSTEM_HOST] = "host"};
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
-        if (strcmp(text, names[i]) == 0) {
+        if (string_equal(text, names[i])) {
             policy->filesystem = (enum model_filesystem)i;
             return 0;
         }

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 
 #define SELF "."
@@ -15,9 +16,9 @@
 
 static bool is_step(const char *name)
 {
-    if (strncmp(name, "f:", 2) == 0 || strcmp(name, SELF) == 0)
+    if (string_has_prefix(name, "f:") || string_equal(name, SELF))
         return true;
-    if (strncmp(name, "k:", 2) != 0 && strncmp(name, "v:", 2) != 0)
+    if (!string_has_prefix(name, "k:") && !string_has_prefix(name, "v:"))
         return false;
     json_auto_t *value = model_json_parse(name + 2, STEP_VALUES_MAX);
     return value != NULL && (name[0] == 'v' || json_is_object(value));
@@ -103,7 +104,7 @@ json_t *fieldset_common(json_t *a, json_t *b)
 /* Appends one path element. For example, `k:{"name":"web"}` becomes `[name="web"]`. */
 static void append_step(struct buf *path, const char *name)
 {
-    if (strncmp(name, "f:", 2) == 0) {
+    if (string_has_prefix(name, "f:")) {
         buf_printf(path, ".%s", name + 2);
         return;
     }
@@ -127,7 +128,7 @@ static void walk(json_t *set, const struct buf *path, void (*each)(void *, const
     JSON_OBJECT_FOREACH (name, child, set) {
         buf_auto_t at = BUF_INIT;
         buf_append(&at, path->data, path->size_bytes);
-        if (strcmp(name, SELF) != 0)
+        if (!string_equal(name, SELF))
             append_step(&at, name);
         if (json_object_size(child) > 0)
             walk(child, &at, each, context);

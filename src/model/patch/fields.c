@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "field_set.h"
 #include "list_index.h"
@@ -42,8 +42,8 @@ static bool has_atomic_type(const struct model_schema_field *field)
 {
     const char *type = field->object->name;
     for (size_t i = 0; i < ARRAY_LENGTH(atomic_types); i++)
-        if (type[0] == atomic_types[i][0] && strcmp(type, atomic_types[i]) == 0)
-            return field->name == NULL || strcmp(field->name, "claimRef") != 0;
+        if (type[0] == atomic_types[i][0] && string_equal(type, atomic_types[i]))
+            return field->name == NULL || !string_equal(field->name, "claimRef");
     return false;
 }
 
@@ -182,7 +182,7 @@ static json_t *select_value(struct walk *walk, const json_t *before, json_t *aft
         is_member = is_member || walk->selection != SELECT_ADDED;
     else if (walk->selection == SELECT_LISTED)
         is_member = json_is_null(after) || (kind == FIELDS_MAP && json_object_size(after) == 0) ||
-                    (field->name != NULL && strcmp(field->name, MODEL_OTHER_FIELDS) == 0);
+                    (field->name != NULL && string_equal(field->name, MODEL_OTHER_FIELDS));
     if (kind == FIELDS_MAP)
         select_members(walk, set, before, after, field);
     else if (kind == FIELDS_LIST)

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
@@ -42,7 +43,7 @@ static size_t index_of(const json_t *list, const char *part, bool end)
     const long count = (long)json_array_size(list) + end;
     char *rest = NULL;
     const long index = strtol(part, &rest, 10);
-    if (end && strcmp(part, "-") == 0)
+    if (end && string_equal(part, "-"))
         return json_array_size(list);
     if (rest == part || *rest != '\0' || part[0] <= ' ' || index < -count || index >= count)
         return SIZE_MAX;
@@ -187,17 +188,17 @@ static int apply(struct patching *patching, const json_t *operation)
     if (op == NULL || path == NULL)
         return error_set(patching->error, ERROR_INVALID,
                          "a patch operation requires the fields \"op\" and \"path\"");
-    bool adds = strcmp(op, "add") == 0, replaces = strcmp(op, "replace") == 0;
+    bool adds = string_equal(op, "add"), replaces = string_equal(op, "replace");
     if (value == NULL)
         value = json_null();
     if (adds || replaces)
         return put(patching, path, model_json_require(model_json_copy(value)), replaces);
-    if (strcmp(op, "test") == 0)
+    if (string_equal(op, "test"))
         return test(patching, path, value);
-    if (strcmp(op, "remove") == 0)
+    if (string_equal(op, "remove"))
         return remove_value(patching, path);
-    bool is_mutable = strcmp(op, "move") == 0;
-    if (!is_mutable && strcmp(op, "copy") != 0)
+    bool is_mutable = string_equal(op, "move");
+    if (!is_mutable && !string_equal(op, "copy"))
         return error_set(
             patching->error, ERROR_INVALID,
             "unknown operation \"%.40s\": must be add, remove, replace, move, copy or test", op);

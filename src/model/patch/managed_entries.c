@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "field_set.h"
 #include "fields.h"
@@ -24,7 +25,7 @@ static const char *const members[] = {"operation",  "time",        "manager",
 
 static bool has_text(const json_t *entry, const char *member, const char *text)
 {
-    return strcmp(field_text(entry, member), text) == 0;
+    return string_equal(field_text(entry, member), text);
 }
 
 json_t *entry_set(const json_t *entry)
@@ -46,7 +47,7 @@ bool entry_is(const json_t *entry, const char *operation, const struct model_wri
 {
     return has_text(entry, "manager", writer->manager) && has_text(entry, "operation", operation) &&
            has_text(entry, "subresource", writer->subresource) &&
-           (strcmp(operation, OPERATION_APPLY) == 0 ||
+           (string_equal(operation, OPERATION_APPLY) ||
             has_text(entry, "apiVersion", writer->api_version));
 }
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "field_set.h"
 #include "fields.h"
@@ -30,7 +31,7 @@ static json_t *entries_of(const json_t *document)
 
 static bool is_shoal(const struct model_writer *writer)
 {
-    return strcmp(writer->manager, MODEL_MANAGER_SHOAL) == 0;
+    return string_equal(writer->manager, MODEL_MANAGER_SHOAL);
 }
 
 /* Replaces `*set` with its intersection with `other`. Takes ownership of `other`. */
@@ -103,14 +104,14 @@ static bool is_own(const json_t *entry, const struct model_writer *writer)
 {
     return entry_is(entry, OPERATION_APPLY, writer) ||
            (is_shoal(writer) && writer->subresource[0] == '\0' &&
-            strcmp(field_text(entry, "manager"), BEFORE_FIRST_APPLY) == 0);
+            string_equal(field_text(entry, "manager"), BEFORE_FIRST_APPLY));
 }
 
 /* Returns true if the fields of `shoal apply` are not listed. */
 static bool has_unlisted_fields(const json_t *entries, const struct managed_type *type)
 {
     JSON_ARRAY_FOREACH (entry, entries)
-        if (strcmp(field_text(entry, "operation"), OPERATION_APPLY) == 0)
+        if (string_equal(field_text(entry, "operation"), OPERATION_APPLY))
             return false;
     return !managed_type_is_status(type);
 }
@@ -206,7 +207,7 @@ static void renew_last_applied(json_t *merged, json_t *config, const struct mode
 {
     json_t *annotations = field_at(merged, "metadata.annotations");
     buf_auto_t text = BUF_INIT;
-    if (strcmp(writer->manager, MANAGER_KUBECTL) != 0 ||
+    if (!string_equal(writer->manager, MANAGER_KUBECTL) ||
         json_string_length(json_object_get(annotations, LAST_APPLIED)) == 0)
         return;
     json_t *copy = model_json_copy(config);
@@ -288,10 +289,10 @@ static json_t *last_applied_fields(const json_t *live, json_t *view,
     struct model_object object;
     struct model_issues issues = {.items = NULL};
     json_t *set = NULL;
-    if (text == NULL || strcmp(writer->manager, MANAGER_KUBECTL) != 0)
+    if (text == NULL || !string_equal(writer->manager, MANAGER_KUBECTL))
         return NULL;
     json_t *config = model_json_parse(text, MODEL_OBJECT_VALUES_MAX);
-    if (strcmp(field_text(config, "apiVersion"), type->api_version) == 0)
+    if (string_equal(field_text(config, "apiVersion"), type->api_version))
         set = listed_fields(type, config);
     /* Compare the normalized values. */
     if (set != NULL && model_load_json(config, NULL, &object, &issues) == 0) {
@@ -469,7 +470,7 @@ json_t *model_update_managed(const struct model_managed_write *write,
     }
     json_t *changed = difference_in(&differences, &type)->changed;
     /* A Scale omits a count of zero, so scaling to zero leaves the field without an owner. */
-    bool disowns = strcmp(writer->subresource, "scale") == 0 &&
+    bool disowns = string_equal(writer->subresource, "scale") &&
                    field_number(write->after, model_replicas_path(write->kind), 0) == 0;
     if (json_object_size(changed) > 0 && !disowns) {
         json_t *entry = entries_require(entries, OPERATION_UPDATE, writer);

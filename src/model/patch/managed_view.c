@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -69,7 +70,8 @@ struct managed_type managed_type_of(const struct model_kind_info *kind, const ch
         return converted_type(type, api_version);
     if (kind->is_custom) /* Its versions have the same fields. */
         type.api_version = api_version;
-    if (kind->legacy_version == NULL || strcmp(api_version, kind->legacy_version->api_version) != 0)
+    if (kind->legacy_version == NULL ||
+        !string_equal(api_version, kind->legacy_version->api_version))
         return type;
     type.legacy = kind->legacy_version;
     type.api_version = type.legacy->api_version;
@@ -177,8 +179,8 @@ static json_t *zero_value(const struct protobuf_message *message,
                           const struct protobuf_field *field)
 {
     /* The only list of named items that is not marked omitempty. */
-    if (field->form == PROTOBUF_LIST && strcmp(message->name, "PodSpec") == 0)
-        return strcmp(field->name, "containers") == 0 ? json_null() : NULL;
+    if (field->form == PROTOBUF_LIST && string_equal(message->name, "PodSpec"))
+        return string_equal(field->name, "containers") ? json_null() : NULL;
     if (field->form != PROTOBUF_ALWAYS && field->form != PROTOBUF_OMITEMPTY)
         return NULL;
     switch (field->type) {
@@ -190,7 +192,7 @@ static json_t *zero_value(const struct protobuf_message *message,
         return json_integer(0);
     case PROTOBUF_TIME:
     case PROTOBUF_MICRO_TIME:
-        return strcmp(field->name, "creationTimestamp") != 0 ? json_null() : NULL;
+        return !string_equal(field->name, "creationTimestamp") ? json_null() : NULL;
     case PROTOBUF_STRING:
         return field->form == PROTOBUF_ALWAYS ? json_string("") : NULL;
     case PROTOBUF_BOOL:
@@ -245,8 +247,8 @@ static const struct protobuf_message *message_of(const struct managed_type *type
 {
     for (size_t i = 0; i < model_protobuf_messages_count; i++) {
         const struct protobuf_message *message = &model_protobuf_messages[i];
-        if (message->api_version[0] != '\0' && strcmp(message->name, type->kind->name) == 0 &&
-            strcmp(message->api_version, type->api_version) == 0)
+        if (message->api_version[0] != '\0' && string_equal(message->name, type->kind->name) &&
+            string_equal(message->api_version, type->api_version))
             return message;
     }
     return NULL;

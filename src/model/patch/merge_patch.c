@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -49,7 +48,7 @@ static int charge(struct merging *merging, struct list_index *index)
 
 static bool has_directive(const json_t *item, const char *directive)
 {
-    return strcmp(field_text(item, DIRECTIVE), directive) == 0;
+    return string_equal(field_text(item, DIRECTIVE), directive);
 }
 
 static int merge_item(struct merging *merging, json_t *list, struct list_index *index, json_t *item,
@@ -257,14 +256,14 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct model_schema_object *schema)
 {
     const char *directive = merging->strategic ? field_text(patch, DIRECTIVE) : "";
-    if (directive[0] != '\0' && strcmp(directive, "replace") != 0 &&
-        strcmp(directive, "delete") != 0 && strcmp(directive, "merge") != 0)
+    if (directive[0] != '\0' && !string_equal(directive, "replace") &&
+        !string_equal(directive, "delete") && !string_equal(directive, "merge"))
         return error_set(merging->error, ERROR_INVALID,
                          "unknown $patch directive \"%.40s\": must be replace, delete or merge",
                          directive);
-    if (strcmp(directive, "replace") == 0 || strcmp(directive, "delete") == 0)
+    if (string_equal(directive, "replace") || string_equal(directive, "delete"))
         json_object_clear(object);
-    if (strcmp(directive, "delete") == 0)
+    if (string_equal(directive, "delete"))
         return 0;
     if (merging->strategic && json_object_get(patch, RETAIN_KEYS) != NULL)
         retain_keys(object, json_object_get(patch, RETAIN_KEYS));

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "schema/tables.h"
 
 /* ---- Numbers, without floating point so that all nodes agree */

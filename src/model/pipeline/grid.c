@@ -57,7 +57,7 @@ static const char *value_of(void *context, const struct reference *reference)
     const struct combination *combination = context;
     for (size_t i = 0; i < json_array_size(combination->grid); i++) {
         const char *name = model_json_text(json_array_get(combination->grid, i), "name");
-        if (reference->step == NULL && name != NULL && strcmp(name, reference->name) == 0)
+        if (reference->step == NULL && name != NULL && string_equal(name, reference->name))
             return combination->values[i];
     }
     return NULL;

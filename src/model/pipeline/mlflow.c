@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -57,7 +58,7 @@ static void put_condition(json_t *status, bool sent, const char *reason, const c
 {
     json_t *conditions = model_json_ensure(status, "conditions", json_array);
     for (size_t i = json_array_size(conditions); i > 0; i--)
-        if (strcmp(field_text(json_array_get(conditions, i - 1), "type"), CONDITION) == 0)
+        if (string_equal(field_text(json_array_get(conditions, i - 1), "type"), CONDITION))
             json_array_remove(conditions, i - 1);
     model_json_push(conditions,
                     json_pack("{s:s, s:s, s:s, s:s}", "type", CONDITION, "status",
@@ -107,7 +108,7 @@ json_t *model_mlflow_create(const struct kube_pipeline_run *run,
 
 json_t *model_mlflow_end(const struct kube_pipeline_run_status *status, const char *run_id)
 {
-    bool good = strcmp(status->phase, "Succeeded") == 0;
+    bool good = string_equal(status->phase, "Succeeded");
     return model_json_require(json_pack("{s:s, s:s, s:I}", "run_id", run_id, "status",
                                         good ? "FINISHED" : "FAILED", "end_time",
                                         (json_int_t)status->completion_time_wall_ms));

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "validation/checker.h"
 
 #define PARAMETER "params."

@@ -91,7 +91,7 @@ json_t *model_pipeline_outputs(const char *text)
             json_t *value = json_stringn(text + name_size + 1, size - name_size - 1);
             /* Keep the first "files" output, which is the digest that the node writes, so that the
              * step cannot override it. */
-            bool is_duplicate = strcmp(name, MODEL_FILES_OUTPUT) == 0 &&
+            bool is_duplicate = string_equal(name, MODEL_FILES_OUTPUT) &&
                                 json_object_get(outputs, MODEL_FILES_OUTPUT) != NULL;
             if (is_duplicate)
                 json_decref(value);
@@ -284,7 +284,7 @@ json_t *model_pipeline_job(const struct kube_pipeline_run *run,
     }
     json_t *spec = json_pack("{s:o}", "template", template);
     /* A step restarts after a disruption, even if it has no retries. */
-    if (strcmp(field_text(template, "spec.restartPolicy"), "Never") == 0)
+    if (string_equal(field_text(template, "spec.restartPolicy"), "Never"))
         model_json_put(spec, "podFailurePolicy",
                        json_pack("{s:[{s:s, s:[{s:s, s:s}]}]}", "rules", "action", "Ignore",
                                  "onPodConditions", "type", "DisruptionTarget", "status", "True"));

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -66,15 +67,15 @@ static bool redirects_claim(const json_t *before, const json_t *after)
         model_json_text(field_at(before, "metadata.annotations"), "shoal.dev/volume-per-index");
     const char *wanted =
         model_json_text(field_at(after, "metadata.annotations"), "shoal.dev/volume-per-index");
-    if (wanted != NULL && (per_index == NULL || strcmp(per_index, wanted) != 0))
+    if (wanted != NULL && (per_index == NULL || !string_equal(per_index, wanted)))
         return true; /* The pod would be placed by a PVC that it does not mount. */
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *volume = json_array_get(volumes, i);
         const char *name = field_text(volume, "name");
         const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
-        const bool is_own = strncmp(claim, name, strlen(name)) == 0 && claim[strlen(name)] == '-' &&
-                            strcmp(claim + strlen(name) + 1, pod) == 0;
-        if ((is_own || (per_index != NULL && strcmp(per_index, name) == 0)) &&
+        const bool is_own = string_has_prefix(claim, name) && claim[strlen(name)] == '-' &&
+                            string_equal(claim + strlen(name) + 1, pod);
+        if ((is_own || (per_index != NULL && string_equal(per_index, name))) &&
             differs(volume, field_find(field_at(after, "spec.volumes"), "name", name),
                     "persistentVolumeClaim.claimName"))
             return true;

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "validation/checker.h"
@@ -23,7 +23,7 @@ struct model_app_armor {
 static struct model_app_armor profile_of_field(const json_t *field)
 {
     return (struct model_app_armor){
-        .is_confined = field != NULL && strcmp(field_text(field, "type"), "Unconfined") != 0,
+        .is_confined = field != NULL && !string_equal(field_text(field, "type"), "Unconfined"),
         .name = field_text(field, "localhostProfile")};
 }
 
@@ -32,9 +32,9 @@ static bool profile_of_annotation(const char *value, struct model_app_armor *ret
 {
     const bool is_local = string_has_prefix(value, APP_ARMOR_LOCAL);
     *ret_profile =
-        (struct model_app_armor){.is_confined = is_local || strcmp(value, "runtime/default") == 0,
+        (struct model_app_armor){.is_confined = is_local || string_equal(value, "runtime/default"),
                                  .name = is_local ? value + strlen(APP_ARMOR_LOCAL) : ""};
-    return ret_profile->is_confined || strcmp(value, "unconfined") == 0;
+    return ret_profile->is_confined || string_equal(value, "unconfined");
 }
 
 const struct kube_app_armor_profile *model_app_armor_inherited(struct model_pod *pod,
@@ -63,7 +63,7 @@ void model_check_app_armor(struct model_checker *checker, json_t *object,
     const struct model_path *at = MODEL_PATH_KEY(path, "localhostProfile");
     const char *name = field_text(object, "localhostProfile");
     const size_t length = strlen(name);
-    if (strcmp(field_text(object, "type"), "Localhost") != 0) {
+    if (!string_equal(field_text(object, "type"), "Localhost")) {
         if (length > 0)
             model_check_report(checker, at, MODEL_REASON_INVALID,
                                "is allowed only when type is Localhost");
@@ -86,11 +86,11 @@ static const char *annotation_problem(const json_t *container, const char *value
         return "the pod has no such container";
     if (value[0] == '\0')
         return NULL;
-    if (!profile_of_annotation(value, &annotated) || strcmp(value, APP_ARMOR_LOCAL) == 0 ||
+    if (!profile_of_annotation(value, &annotated) || string_equal(value, APP_ARMOR_LOCAL) ||
         strlen(annotated.name) > POD_APP_ARMOR_BYTES_MAX)
         return "must be runtime/default, unconfined or localhost/PROFILE";
     return field != NULL && (own.is_confined != annotated.is_confined ||
-                             strcmp(own.name, annotated.name) != 0)
+                             !string_equal(own.name, annotated.name))
                ? "must match the container's " APP_ARMOR_FIELD
                : NULL;
 }

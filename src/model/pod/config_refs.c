@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/kind.h"
 #include "model/validation/name.h"

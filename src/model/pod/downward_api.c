@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
@@ -94,7 +94,7 @@ static bool append_map(struct buf *text, const char *path, const char *name,
         append_pairs(text, pairs);
         return true;
     }
-    if (length < 4 || !string_has_prefix(rest, "['") || strcmp(rest + length - 2, "']") != 0)
+    if (length < 4 || !string_has_prefix(rest, "['") || !string_equal(rest + length - 2, "']"))
         return false;
     MEM_AUTO char *key = mem_strndup(rest + 2, length - 4);
     buf_append_text(text, model_pairs_text(pairs, key));
@@ -120,7 +120,7 @@ static bool append_field(struct buf *text, const char *path, const struct model_
         {"status.podIPs", pod_ip},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
-        if (strcmp(fields[i].key, path) == 0) {
+        if (string_equal(fields[i].key, path)) {
             buf_append_text(text, fields[i].value != NULL ? fields[i].value : "");
             return true;
         }
@@ -146,7 +146,7 @@ static uint64_t amount_of(const char *name, const struct model_pod *pod,
         {model_request_of(resources, "ephemeral-storage"), 0},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(amounts); i++)
-        if (strcmp(model_amount_names[i], name) == 0)
+        if (string_equal(model_amount_names[i], name))
             return amounts[i].own != 0 ? amounts[i].own : amounts[i].node;
     const uint64_t page_bytes = model_huge_page_bytes_of_amount(name);
     KUBE_FOREACH (limit, resources->limits)

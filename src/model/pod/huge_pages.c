@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/units/quantity.h"
 
 #define HUGE_MEDIUM "HugePages"
@@ -30,7 +30,7 @@ uint64_t model_huge_page_bytes_of_amount(const char *amount)
 
 bool model_is_huge_medium(const char *medium)
 {
-    return strcmp(medium, HUGE_MEDIUM) == 0 || size_after(medium, HUGE_MEDIUM "-") != 0;
+    return string_equal(medium, HUGE_MEDIUM) || size_after(medium, HUGE_MEDIUM "-") != 0;
 }
 
 uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const char *medium)
@@ -43,7 +43,7 @@ uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const
             KUBE_FOREACH (limit, container->resources->limits) {
                 const uint64_t bytes = model_huge_page_bytes(limit.key);
                 if (bytes == 0 || (named_bytes != 0 && bytes != named_bytes) ||
-                    strcmp(limit.value, "0") == 0)
+                    string_equal(limit.value, "0"))
                     continue;
                 if (found_bytes != 0 && found_bytes != bytes)
                     return 0;

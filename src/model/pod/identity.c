@@ -49,16 +49,16 @@ const char *model_pod_shared_label(const struct model_kind_info *kind, const cha
     case BY_NOTHING:
         break;
     case BY_REVISION_HASH:
-        if (strcmp(key, kind->revisions->revision_label) == 0)
+        if (string_equal(key, kind->revisions->revision_label))
             buf_append_text(text, model_revision_hash(kind, origin->template_hash, hash));
         break;
     case BY_REVISION_NAME:
-        if (strcmp(key, kind->revisions->revision_label) == 0)
+        if (string_equal(key, kind->revisions->revision_label))
             model_revision_name(kind, workload_name, origin->template_hash, text);
         break;
     case BY_UID:
-        if (strcmp(key, MODEL_LABEL_CONTROLLER_UID) == 0 ||
-            strcmp(key, MODEL_LABEL_CONTROLLER_UID_LEGACY) == 0)
+        if (string_equal(key, MODEL_LABEL_CONTROLLER_UID) ||
+            string_equal(key, MODEL_LABEL_CONTROLLER_UID_LEGACY))
             buf_append_text(text, model_uid_format(origin->workload_uid, uid));
         break;
     }
@@ -132,5 +132,5 @@ bool model_pod_belongs_to(const json_t *pod, const char *uid)
     const json_t *workload =
         json_object_get(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_WORKLOAD);
     return field_find(field_at(pod, "metadata.ownerReferences"), "uid", uid) != NULL ||
-           (workload != NULL && strcmp(json_text(workload), uid) == 0);
+           (workload != NULL && string_equal(json_text(workload), uid));
 }

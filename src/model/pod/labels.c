@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
+
 struct model_pod_labels model_pod_labels_of(const struct model_workload *spec,
                                             const uint8_t workload_uid[static 16], uint32_t ordinal)
 {
@@ -20,8 +22,8 @@ struct model_pod_labels model_pod_labels_of(const struct model_workload *spec,
 static bool is_slot_label(const struct model_pod_labels *pod, const char *key)
 {
     return pod->kind != NULL && pod->is_indexed &&
-           (strcmp(key, pod->kind->index_label) == 0 ||
-            (pod->kind->name_label != NULL && strcmp(key, pod->kind->name_label) == 0));
+           (string_equal(key, pod->kind->index_label) ||
+            (pod->kind->name_label != NULL && string_equal(key, pod->kind->name_label)));
 }
 
 static bool has_any_value(const struct model_pod_labels *pod, const char *key)
@@ -34,7 +36,7 @@ static const char *pod_label_value(const struct model_pod_labels *pod, const cha
                                    struct buf *text)
 {
     if (is_slot_label(pod, key)) {
-        if (strcmp(key, pod->kind->index_label) != 0)
+        if (!string_equal(key, pod->kind->index_label))
             buf_printf(text, "%s-", pod->workload_name);
         buf_printf(text, "%" PRIu32, pod->ordinal);
         return buf_text(text);
@@ -52,7 +54,7 @@ static bool pod_label_is(const struct model_pod_labels *pod, const char *key, co
 {
     buf_auto_t text = BUF_INIT;
     const char *own = pod_label_value(pod, key, &text);
-    return (own != NULL && strcmp(own, value) == 0) == is_equal || has_any_value(pod, key);
+    return (own != NULL && string_equal(own, value)) == is_equal || has_any_value(pod, key);
 }
 
 bool model_pod_labels_match(const struct kube_label_selector *selector,

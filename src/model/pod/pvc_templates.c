@@ -18,7 +18,7 @@ const json_t *model_claim_templates(const json_t *object)
 
 json_t *model_claim_templates_of_job(const json_t *object)
 {
-    if (strcmp(field_text(object, "spec.completionMode"), "Indexed") != 0)
+    if (!string_equal(field_text(object, "spec.completionMode"), "Indexed"))
         return NULL;
     const char *name = model_json_text(field_at(object, "spec.template.metadata.annotations"),
                                        "shoal.dev/volume-per-index");
@@ -39,7 +39,7 @@ static const char *name_of(const json_t *template)
 bool model_claim_templates_have(const json_t *templates, const char *name)
 {
     JSON_ARRAY_FOREACH (template, templates)
-        if (strcmp(name_of(template), name) == 0)
+        if (string_equal(name_of(template), name))
             return true;
     return false;
 }
@@ -50,7 +50,7 @@ static size_t find(const json_t *volumes, const char *name)
     size_t i = 0;
     for (; i < json_array_size(volumes); i++) {
         const char *other = model_json_text(json_array_get(volumes, i), "name");
-        if (other != NULL && strcmp(other, name) == 0)
+        if (other != NULL && string_equal(other, name))
             break;
     }
     return i;

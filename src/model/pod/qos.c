@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/decode/pod.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
@@ -19,7 +20,7 @@
 static uint64_t amount_in(const struct model_pairs *amounts, const char *name)
 {
     uint64_t amount = 0;
-    (void)(strcmp(name, "cpu") == 0 ? model_quantity_parse_milli : model_quantity_parse_whole)(
+    (void)(string_equal(name, "cpu") ? model_quantity_parse_milli : model_quantity_parse_whole)(
         model_pairs_text(amounts, name), &amount);
     return amount;
 }

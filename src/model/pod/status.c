@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 
@@ -56,7 +57,7 @@ const json_t *model_pod_container(const json_t *spec, struct bytes name)
 
 bool model_container_is_sidecar(const json_t *container)
 {
-    return strcmp(field_text(container, "restartPolicy"), "Always") == 0;
+    return string_equal(field_text(container, "restartPolicy"), "Always");
 }
 
 /* Counts a sidecar as one of the main containers. Returns true if the sidecar no longer blocks the
@@ -89,7 +90,7 @@ static bool take_init(struct pod_state *state, const json_t *pod, wall_ms_t now_
             continue;
         if (terminated != NULL)
             set_terminated(state, "Init:", terminated);
-        else if (waiting[0] != '\0' && strcmp(waiting, "PodInitializing") != 0)
+        else if (waiting[0] != '\0' && !string_equal(waiting, "PodInitializing"))
             set_status(state, "Init:%s", waiting);
         else
             set_status(state, "Init:%zu/%zu", i, total);
@@ -123,9 +124,9 @@ static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_
             state->ready_count += field_true(status, "ready");
         }
     }
-    if (strcmp(state->status, "Completed") != 0)
+    if (!string_equal(state->status, "Completed"))
         return;
-    if (running && strcmp(field_condition(pod, "Ready"), "True") == 0)
+    if (running && string_equal(field_condition(pod, "Ready"), "True"))
         set_status(state, "Running");
     else if (failed != NULL)
         set_terminated(state, "", failed);
@@ -138,16 +139,16 @@ static void classify(struct pod_state *state, const char *phase, bool deleting)
     static const char *const starting[] = {"Pending", "ContainerCreating", "PodInitializing"};
     bool all_ready = state->ready_count == state->containers_count;
     state->healthy =
-        (strcmp(state->status, "Running") == 0 && all_ready) || strcmp(phase, "Succeeded") == 0;
+        (string_equal(state->status, "Running") && all_ready) || string_equal(phase, "Succeeded");
     state->tone = TONE_BAD;
-    if (deleting || strcmp(phase, "Succeeded") == 0)
+    if (deleting || string_equal(phase, "Succeeded"))
         state->tone = TONE_DIM;
     else if (state->healthy)
         state->tone = TONE_GOOD;
-    else if (strcmp(state->status, "Running") == 0 || strncmp(state->status, "Init:", 5) == 0)
+    else if (string_equal(state->status, "Running") || string_has_prefix(state->status, "Init:"))
         state->tone = TONE_WARN;
     for (size_t i = 0; i < ARRAY_LENGTH(starting); i++)
-        if (strcmp(state->status, starting[i]) == 0)
+        if (string_equal(state->status, starting[i]))
             state->tone = TONE_WARN;
 }
 
@@ -159,7 +160,7 @@ void pod_state_of(const json_t *pod, wall_ms_t now_wall_ms, struct pod_state *re
     bool deleting = field_text(pod, "metadata.deletionTimestamp")[0] != '\0';
     *ret_state = (struct pod_state){
         .containers_count = json_array_size(field_at(pod, "spec.containers")),
-        .done = strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0,
+        .done = string_equal(phase, "Succeeded") || string_equal(phase, "Failed"),
     };
     set_status(ret_state, "%s", reason[0] != '\0' ? reason : phase[0] != '\0' ? phase : "Unknown");
     /* A pod whose workload was deleted has no spec, only container statuses. */
@@ -168,7 +169,7 @@ void pod_state_of(const json_t *pod, wall_ms_t now_wall_ms, struct pod_state *re
     if (!take_init(ret_state, pod, now_wall_ms, &last_wall_ms))
         take_containers(ret_state, pod, now_wall_ms, &last_wall_ms);
     if (deleting && !ret_state->done)
-        set_status(ret_state, "%s", strcmp(reason, "NodeLost") == 0 ? "Unknown" : "Terminating");
+        set_status(ret_state, "%s", string_equal(reason, "NodeLost") ? "Unknown" : "Terminating");
     classify(ret_state, phase, deleting);
 }
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 
 /* The fields of swarmkit's template.Context. */
 static const struct placeholder {

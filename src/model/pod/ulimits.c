@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 
 /* In the order of Linux's numbers. Up to `usual_max`, a process under containerd can set the limit
  * without the capability. A container's cgroup bounds its processes and memory anyway. */

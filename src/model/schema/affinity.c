@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/decode/workload.h"
 #include "tables.h"
@@ -25,7 +26,7 @@ void model_check_node_selector_requirement(struct model_checker *checker, json_t
     if (operator== NULL || !model_check_has_no_errors(checker))
         return;
     bool compares = operator[0] == 'G' || operator[0] == 'L';
-    bool exists = strcmp(operator, "Exists") == 0 || strcmp(operator, "DoesNotExist") == 0;
+    bool exists = string_equal(operator, "Exists") || string_equal(operator, "DoesNotExist");
     if (exists && json_array_size(values) > 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "values"), MODEL_REASON_FORBIDDEN,
                            "must be empty when operator is Exists or DoesNotExist");
@@ -91,7 +92,7 @@ void model_check_topology_spread_constraint(struct model_checker *checker, json_
     const char *when = model_json_text(object, "whenUnsatisfiable");
     check_keys(checker, object, "matchLabelKeys", path);
     if (json_object_get(object, "minDomains") != NULL && when != NULL &&
-        strcmp(when, "DoNotSchedule") != 0)
+        !string_equal(when, "DoNotSchedule"))
         model_check_report(checker, MODEL_PATH_KEY(path, "minDomains"), MODEL_REASON_INVALID,
                            "is allowed only when whenUnsatisfiable is DoNotSchedule");
 }

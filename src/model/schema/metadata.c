@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/object/owner.h"
 
 void model_check_owner_reference(struct model_checker *checker, json_t *object,
@@ -46,7 +47,7 @@ const struct model_schema_field *model_schema_find(const struct model_schema_obj
         return bsearch(&(struct model_schema_field){.name = name}, object->fields,
                        object->fields_count, sizeof(*object->fields), compare_fields);
     for (size_t i = 0; i < object->fields_count; i++)
-        if (strcmp(object->fields[i].name, name) == 0)
+        if (string_equal(object->fields[i].name, name))
             return &object->fields[i];
     return NULL;
 }

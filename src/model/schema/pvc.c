@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
@@ -15,7 +16,7 @@ static bool has_other_mode(const json_t *modes, const char *mode)
 {
     JSON_ARRAY_FOREACH (item, modes) {
         const char *name = json_string_value(item);
-        if (name != NULL && strcmp(name, mode) != 0)
+        if (name != NULL && !string_equal(name, mode))
             return true;
     }
     return false;
@@ -33,7 +34,7 @@ void model_check_volume_modes(struct model_checker *checker, const json_t *objec
                            "is required, for example [ReadWriteOnce]");
     for (size_t i = 0; i < json_array_size(modes); i++) {
         const char *name = json_string_value(json_array_get(modes, i));
-        if (name == NULL || strcmp(name, "ReadWriteOncePod") != 0)
+        if (name == NULL || !string_equal(name, "ReadWriteOncePod"))
             continue;
         if (has_other_mode(modes, name))
             model_check_report(checker, list, MODEL_REASON_FORBIDDEN,
@@ -46,7 +47,7 @@ void model_check_volume_modes(struct model_checker *checker, const json_t *objec
         break;
     }
     const char *mode = model_json_text(object, "volumeMode");
-    if (mode != NULL && strcmp(mode, "Block") == 0)
+    if (mode != NULL && string_equal(mode, "Block"))
         model_check_report(checker, MODEL_PATH_KEY(path, "volumeMode"), MODEL_REASON_NOT_SUPPORTED,
                            "must be Filesystem: raw block volumes are not supported");
 }
@@ -73,7 +74,7 @@ void model_check_typed_local_object_reference(struct model_checker *checker, jso
                                               const struct model_path *path)
 {
     const char *kind = model_json_text(object, "kind");
-    if (kind != NULL && strcmp(kind, "PersistentVolumeClaim") != 0)
+    if (kind != NULL && !string_equal(kind, "PersistentVolumeClaim"))
         model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
                            REASON_SNAPSHOTS);
 }
@@ -110,7 +111,7 @@ void model_check_persistent_volume_claim_spec(struct model_checker *checker, jso
 static bool may_name_volume(const json_t *annotations, const char *volume)
 {
     const char *driver = model_json_text(annotations, MODEL_ANNOTATION_PROVISIONER);
-    return strncmp(volume, "pvc-", 4) == 0 ||
+    return string_has_prefix(volume, "pvc-") ||
            (driver != NULL && model_provisioner_is_external(driver));
 }
 

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "model/units/timestamp.h"
 #include "time_zones.h"
 
@@ -131,7 +132,7 @@ int model_schedule_parse(const char *text, struct model_schedule *ret_schedule, 
     uint64_t sets[FIELDS_COUNT];
     bool every[FIELDS_COUNT];
     for (size_t i = 0; i < ARRAY_LENGTH(shorthands); i++)
-        if (strcmp(text, shorthands[i].name) == 0)
+        if (string_equal(text, shorthands[i].name))
             text = shorthands[i].meaning;
     if (text[0] == '@')
         return error_set(error, ERROR_INVALID,

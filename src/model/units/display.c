@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/units/quantity.h"
 
 const char *model_amount_bytes(uint64_t bytes, char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
@@ -61,8 +62,8 @@ const char *model_amount_used(const char *resource, const char *used, const char
     char right[MODEL_AMOUNT_TEXT_BYTES_MAX] = "?";
     uint64_t used_value = 0;
     uint64_t whole_value = 0;
-    bool cpu = strcmp(resource, "cpu") == 0;
-    bool memory = strcmp(resource, "memory") == 0 || strcmp(resource, "ephemeral-storage") == 0;
+    bool cpu = string_equal(resource, "cpu");
+    bool memory = string_equal(resource, "memory") || string_equal(resource, "ephemeral-storage");
     enum model_quantity_result (*parse)(const char *text, uint64_t *ret_value) =
         cpu ? model_quantity_parse_milli : model_quantity_parse_whole;
     bool used_known = used[0] != '\0' && parse(used, &used_value) == MODEL_QUANTITY_OK;

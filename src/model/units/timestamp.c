@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 
 #define SECOND_MS ((uint64_t)1000)
 #define MINUTE_S  ((uint64_t)60)
@@ -98,7 +99,7 @@ bool timestamp_parse(const char *text, wall_ms_t *ret_wall_ms)
     const char *end = text + strlen("0000-00-00T00:00:00");
     if (*end == '.')
         end += 1 + strspn(end + 1, "0123456789");
-    if (strcmp(end, "Z") != 0)
+    if (!string_equal(end, "Z"))
         return false;
     uint64_t seconds = days_before(fields[0], fields[1], fields[2]) * DAY_S + fields[3] * HOUR_S +
                        fields[4] * MINUTE_S + fields[5];

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/kubernetes.h"
 #include "model/object/acme.h"
@@ -43,7 +43,7 @@ struct model_acme_request model_acme_request_of(const struct model_pairs *annota
     };
     if (request.issuer == NULL)
         request.issuer = model_pairs_get(annotations, ISSUER);
-    if (request.issuer == NULL && strcmp(model_pairs_text(annotations, TLS_ACME), "true") == 0)
+    if (request.issuer == NULL && string_equal(model_pairs_text(annotations, TLS_ACME), "true"))
         request.issuer = "";
     return request;
 }
@@ -54,12 +54,12 @@ static void check_annotation(struct model_checker *checker, const char *key, con
     static const char *const flags[] = {"true", "false", NULL};
     static const char *const honored[] = {CLUSTER_ISSUER, ISSUER, RENEW_BEFORE, RENEW_PERCENT,
                                           NULL};
-    if (strcmp(key, TLS_ACME) == 0 && !string_in_list(value, flags))
+    if (string_equal(key, TLS_ACME) && !string_in_list(value, flags))
         model_check_ratcheted(checker, path, MODEL_REASON_INVALID, "must be \"true\" or \"false\"");
-    else if (strcmp(key, RENEW_BEFORE) == 0 && duration_of(value) == 0)
+    else if (string_equal(key, RENEW_BEFORE) && duration_of(value) == 0)
         model_check_ratcheted(checker, path, MODEL_REASON_INVALID,
                               "must be a duration, such as \"720h\"");
-    else if (strcmp(key, RENEW_PERCENT) == 0 && percent_of(value) == 0)
+    else if (string_equal(key, RENEW_PERCENT) && percent_of(value) == 0)
         model_check_ratcheted(checker, path, MODEL_REASON_INVALID,
                               "must be an integer from 1 to 99");
     else if (string_has_prefix(key, CERT_MANAGER) && !string_in_list(key, honored))

@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "checker.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/suggest.h"
@@ -15,7 +15,7 @@
 static bool is_at_level(const struct model_check_frame *frame, const struct model_own_level *level)
 {
     for (const char *const *name = level->schemas; *name != NULL; name++)
-        if (strcmp(*name, frame->schema->name) == 0)
+        if (string_equal(*name, frame->schema->name))
             return true;
     return false;
 }
@@ -43,7 +43,7 @@ static void check_value(struct model_checker *checker, const struct model_own_na
                         const char *value, const struct model_path *path)
 {
     const char *const *choices = known->choices;
-    if (choices[0] != NULL && strcmp(value, choices[0]) != 0 && strcmp(value, choices[1]) != 0)
+    if (choices[0] != NULL && !string_equal(value, choices[0]) && !string_equal(value, choices[1]))
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
                            "unsupported value '%.*s': must be %s or %s", MODEL_SHOWN_CHARS_MAX,
                            value, choices[0], choices[1]);
@@ -82,7 +82,7 @@ static void check_map(struct model_checker *checker, json_t *map, bool is_label,
         const struct model_own_name *known = model_own_names;
         if (strncasecmp(name, MODEL_OWN_PREFIX, strlen(MODEL_OWN_PREFIX)) != 0)
             continue;
-        while (known->name != NULL && strcmp(known->name, name) != 0)
+        while (known->name != NULL && !string_equal(known->name, name))
             known++;
         const struct model_path *at = MODEL_PATH_MAP_KEY(path, name);
         if (known->name == NULL)

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"

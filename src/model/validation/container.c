@@ -62,7 +62,7 @@ static void check_huge_pages(struct model_checker *checker, json_t *resources,
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, lists[i])) {
             const uint64_t page_bytes = model_huge_page_bytes(name);
             has_pages = has_pages || page_bytes != 0;
-            has_compute = has_compute || strcmp(name, "cpu") == 0 || strcmp(name, "memory") == 0;
+            has_compute = has_compute || string_equal(name, "cpu") || string_equal(name, "memory");
             if (page_bytes != 0 && amount_of(name, amount) % page_bytes != 0)
                 model_check_report(
                     checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, lists[i]), name),
@@ -176,7 +176,7 @@ void model_check_seccomp(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    bool is_local = type != NULL && strcmp(type, "Localhost") == 0;
+    bool is_local = type != NULL && string_equal(type, "Localhost");
     bool has_name = json_object_get(object, "localhostProfile") != NULL;
     if (is_local && !has_name && model_check_has_no_errors(checker))
         model_check_report(checker, MODEL_PATH_KEY(path, "localhostProfile"), MODEL_REASON_REQUIRED,
@@ -256,13 +256,13 @@ static bool is_privileged(const json_t *container)
 static bool hides_devices(const json_t *container, const char *path)
 {
     return !is_privileged(container) &&
-           (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
+           (string_equal(path, "/dev") || string_equal(path, "/dev/null"));
 }
 
 void model_check_drop_default(const struct model_checker *checker, json_t *object, const char *name,
                               const char *value)
 {
-    if (checker->is_minimal && strcmp(field_text(object, name), value) == 0)
+    if (checker->is_minimal && string_equal(field_text(object, name), value))
         json_object_del(object, name);
 }
 
@@ -275,12 +275,12 @@ static void check_recursive_read_only(struct model_checker *checker, json_t *mou
     const char *propagation = model_json_text(mount, "mountPropagation");
     model_check_drop_default(checker, mount, "recursiveReadOnly", "Disabled");
     const char *mode = model_json_text(mount, "recursiveReadOnly");
-    if (mode == NULL || strcmp(mode, "Disabled") == 0)
+    if (mode == NULL || string_equal(mode, "Disabled"))
         return;
     if (!field_true(mount, "readOnly"))
         model_check_report_as(checker, causes, at, MODEL_REASON_FORBIDDEN,
                               "requires readOnly: true");
-    if (propagation != NULL && strcmp(propagation, "None") != 0)
+    if (propagation != NULL && !string_equal(propagation, "None"))
         model_check_report_as(checker, causes, at, MODEL_REASON_FORBIDDEN,
                               "requires mountPropagation: None, because later mounts are writable");
 }
@@ -309,7 +309,7 @@ static void check_propagation(struct model_checker *checker, const json_t *conta
     const json_t *mounts = json_object_get(container, "volumeMounts");
     for (size_t i = 0; i < json_array_size(mounts) && !is_privileged(container); i++) {
         const char *propagation = model_json_text(json_array_get(mounts, i), "mountPropagation");
-        if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
+        if (propagation != NULL && string_equal(propagation, "Bidirectional"))
             model_check_report(
                 checker,
                 MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumeMounts"), i),
@@ -370,7 +370,7 @@ static bool port_named(const json_t *container, const char *name)
 {
     JSON_ARRAY_FOREACH (port, json_object_get(container, "ports")) {
         const char *port_name = model_json_text(port, "name");
-        if (port_name != NULL && strcmp(port_name, name) == 0)
+        if (port_name != NULL && string_equal(port_name, name))
             return true;
     }
     return false;

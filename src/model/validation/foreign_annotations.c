@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
 
@@ -168,7 +168,7 @@ void model_check_foreign_annotations(struct model_checker *checker, const json_t
         const char *product = product_of(key);
         const char *text = json_string_value(value);
         if (is_own(key) || text == NULL ||
-            (!all && strcmp(key, MODEL_ANNOTATION_SOURCE_RANGES) == 0))
+            (!all && string_equal(key, MODEL_ANNOTATION_SOURCE_RANGES)))
             continue;
         if (may_protect(key, text))
             model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key),

@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "model/pod/huge_pages.h"
 #include "model/validation/suggest.h"
@@ -143,7 +144,7 @@ static bool is_ip(const char *text)
 static bool is_percent(const char *text)
 {
     size_t digits = strspn(text, "0123456789");
-    return digits > 0 && digits <= 4 && strcmp(text + digits, "%") == 0;
+    return digits > 0 && digits <= 4 && string_equal(text + digits, "%");
 }
 
 /* From linux/capability.h. */
@@ -222,10 +223,11 @@ enum model_resource_kind model_resource_kind(const char *name)
     for (size_t i = 0; i < 2; i++)
         if (string_has_prefix(name, prefixes[i]))
             name += strlen(prefixes[i]);
-    if (strcmp(name, "cpu") == 0 && slash == NULL)
+    if (string_equal(name, "cpu") && slash == NULL)
         return MODEL_RESOURCE_CPU;
-    if (strcmp(name, "storage") == 0 || (slash == NULL && model_huge_page_bytes(name) != 0) ||
-        (slash == NULL && (strcmp(name, "memory") == 0 || strcmp(name, "ephemeral-storage") == 0)))
+    if (string_equal(name, "storage") || (slash == NULL && model_huge_page_bytes(name) != 0) ||
+        (slash == NULL &&
+         (string_equal(name, "memory") || string_equal(name, "ephemeral-storage"))))
         return MODEL_RESOURCE_BYTES;
     return MODEL_RESOURCE_COUNT;
 }
@@ -236,21 +238,22 @@ static bool is_resource(const char *text)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
     for (size_t i = 0; i < ARRAY_LENGTH(plain); i++)
-        if (strcmp(text, plain[i]) == 0)
+        if (string_equal(text, plain[i]))
             return true;
     if (model_huge_page_bytes(text) != 0)
         return is_qualified(text, false);
     const char *slash = strchr(text, '/');
-    if (slash == NULL || !is_qualified(text, false) || strncmp(text, "requests.", 9) == 0)
+    if (slash == NULL || !is_qualified(text, false) || string_has_prefix(text, "requests."))
         return false;
-    return strncmp(text, "kubernetes.io/", 14) != 0 && strstr(text, ".kubernetes.io/") == NULL;
+    return !string_has_prefix(text, "kubernetes.io/") && strstr(text, ".kubernetes.io/") == NULL;
 }
 
 /* Follows IsConfigMapKey in Kubernetes. The kubelet reserves names that start with "..". */
 static bool is_config_key(const char *text)
 {
     size_t length = strlen(text);
-    return length > 0 && length <= 253 && strncmp(text, "..", 2) != 0 && strcmp(text, ".") != 0 &&
+    return length > 0 && length <= 253 && !string_has_prefix(text, "..") &&
+           !string_equal(text, ".") &&
            strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") ==
                length;
 }
@@ -259,7 +262,7 @@ static bool is_file_path(const char *text)
 {
     buf_auto_t path = BUF_INIT;
     buf_printf(&path, "/%s", text);
-    return text[0] != '/' && strncmp(text, "..", 2) != 0 && podrules_is_path(buf_text(&path)) &&
+    return text[0] != '/' && !string_has_prefix(text, "..") && podrules_is_path(buf_text(&path)) &&
            path.size_bytes > 1;
 }
 
@@ -270,7 +273,7 @@ static bool is_path_segment(const char *text)
     for (size_t i = 0; i < length; i++)
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f)
             return false; /* The API rejects control characters in URLs. */
-    return length > 0 && strcmp(text, ".") != 0 && strcmp(text, "..") != 0 &&
+    return length > 0 && !string_equal(text, ".") && !string_equal(text, "..") &&
            strpbrk(text, "/%") == NULL;
 }
 
@@ -320,7 +323,7 @@ bool model_format_fits(enum model_format format, const char *text)
     case MODEL_FORMAT_RESOURCE:
         return is_resource(text);
     case MODEL_FORMAT_AMOUNT:
-        return is_resource(text) || strcmp(text, "storage") == 0;
+        return is_resource(text) || string_equal(text, "storage");
     case MODEL_FORMAT_PERCENT:
         return is_percent(text);
     case MODEL_FORMAT_CONFIG_KEY:

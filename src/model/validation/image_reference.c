@@ -2,8 +2,8 @@
  * [host[:port]/]path[:tag][@algorithm:hex]. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "formats.h"
 #include "model/pod/status.h"
 
@@ -34,7 +34,7 @@ static const char *path_problem(const char *text, size_t count)
 static bool is_registry(const char *text, size_t count)
 {
     return memchr(text, '.', count) != NULL || memchr(text, ':', count) != NULL ||
-           (count == 9 && strncmp(text, "localhost", 9) == 0);
+           (count == 9 && string_has_prefix(text, "localhost"));
 }
 
 static const char *registry_problem(const char *text, size_t count)
@@ -51,11 +51,11 @@ static const char *registry_problem(const char *text, size_t count)
 
 static const char *digest_problem(const char *digest)
 {
-    if (strncmp(digest, "sha256:", 7) == 0)
+    if (string_has_prefix(digest, "sha256:"))
         return strlen(digest + 7) == 64 && only(digest + 7, 64, DIGITS "abcdef")
                    ? NULL
                    : "a sha256 digest must have 64 hexadecimal digits";
-    if (strncmp(digest, "sha512:", 7) == 0)
+    if (string_has_prefix(digest, "sha512:"))
         return strlen(digest + 7) == 128 && only(digest + 7, 128, DIGITS "abcdef")
                    ? NULL
                    : "a sha512 digest must have 128 hexadecimal digits";
@@ -125,7 +125,7 @@ bool model_image_has_mutable_tag(const char *image)
 {
     char *reference = mem_strdup(image), *tag, *digest;
     split(reference, &tag, &digest);
-    bool is_mutable = digest == NULL && (tag == NULL || strcmp(tag, "latest") == 0);
+    bool is_mutable = digest == NULL && (tag == NULL || string_equal(tag, "latest"));
     mem_free(reference);
     return is_mutable;
 }
@@ -142,7 +142,7 @@ json_t *model_image_id(const char *image, const char *digest)
         registry = reference;
         path = slash + 1;
     }
-    bool is_official = strcmp(registry, "docker.io") == 0 && strchr(path, '/') == NULL;
+    bool is_official = string_equal(registry, "docker.io") && strchr(path, '/') == NULL;
     json_t *id = json_sprintf("%s/%s%s@%s", registry, is_official ? "library/" : "", path, digest);
     mem_free(reference);
     return id;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "encoding/yaml/document.h"
@@ -53,7 +54,7 @@ static void report_kind(struct model_checker *checker, const char *kind,
 static const struct model_kind_info *kind_by_name(const char *kind)
 {
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
-        if (strcmp(model_kind_info((enum model_kind)i)->name, kind) == 0)
+        if (string_equal(model_kind_info((enum model_kind)i)->name, kind))
             return model_kind_info((enum model_kind)i);
     return NULL;
 }
@@ -96,7 +97,7 @@ static const struct model_kind_info *kind_of(struct model_checker *checker, json
         return NULL;
     }
     if (api_version != NULL && info->legacy_version != NULL &&
-        strcmp(api_version, info->legacy_version->api_version) == 0) {
+        string_equal(api_version, info->legacy_version->api_version)) {
         info->legacy_version->to_current(json);
         checker->is_legacy_version = true;
         return info;
@@ -107,7 +108,7 @@ static const struct model_kind_info *kind_of(struct model_checker *checker, json
                          info->api_version);
         return info;
     }
-    if (api_version != NULL && strcmp(api_version, info->api_version) != 0) {
+    if (api_version != NULL && !string_equal(api_version, info->api_version)) {
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "apiVersion"),
                            MODEL_REASON_NOT_SUPPORTED, "'%.*s' is not served for kind %s; use %s",
                            MODEL_SHOWN_CHARS_MAX, api_version, kind, info->api_version);

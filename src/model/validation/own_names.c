@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -89,7 +89,7 @@ static bool is_canary_steps(const char *text)
 
 static bool is_floating_address(const char *text)
 {
-    return model_ipv4_parse(text) != 0 || strcmp(text, MODEL_FLOATING_ADDRESS_AUTO) == 0;
+    return model_ipv4_parse(text) != 0 || string_equal(text, MODEL_FLOATING_ADDRESS_AUTO);
 }
 
 static bool is_step_name(const char *text)

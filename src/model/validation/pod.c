@@ -6,6 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -29,7 +30,7 @@ void model_check_toleration(struct model_checker *checker, json_t *object,
 {
     const char *operator= model_json_text(object, "operator");
     const char *effect = model_json_text(object, "effect");
-    bool exists = operator!= NULL && strcmp(operator, "Exists") == 0;
+    bool exists = operator!= NULL && string_equal(operator, "Exists");
     if (operator== NULL && checker->is_minimal)
         model_json_put(object, "operator", json_string("Equal"));
     if (json_object_get(object, "key") == NULL && !exists && model_check_has_no_errors(checker))
@@ -40,7 +41,8 @@ void model_check_toleration(struct model_checker *checker, json_t *object,
                               MODEL_PATH_KEY(path, "value"), MODEL_REASON_INVALID,
                               "must be empty when operator is Exists");
     if (json_object_get(object, "tolerationSeconds") != NULL &&
-        model_check_has_no_errors(checker) && (effect == NULL || strcmp(effect, "NoExecute") != 0))
+        model_check_has_no_errors(checker) &&
+        (effect == NULL || !string_equal(effect, "NoExecute")))
         model_check_report(checker, MODEL_PATH_KEY(path, "effect"), MODEL_REASON_INVALID,
                            "must be NoExecute when tolerationSeconds is set");
 }
@@ -57,7 +59,7 @@ void model_check_sysctl(struct model_checker *checker, json_t *object,
     if (name == NULL)
         return;
     for (size_t i = 0; i < ARRAY_LENGTH(namespaced); i++)
-        is_namespaced = is_namespaced || strncmp(name, namespaced[i], strlen(namespaced[i])) == 0;
+        is_namespaced = is_namespaced || string_has_prefix(name, namespaced[i]);
     if (strlen(name) > SYSCTL_CHARS_MAX || name[strspn(name, SYSCTL_CHARS)] != '\0')
         model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
                            "must be a name with dots, such as net.core.somaxconn");
@@ -163,7 +165,7 @@ static void check_host_port(struct model_checker *checker, const json_t *port, b
     }
     const char *protocol = model_json_text(port, "protocol");
     const char *ip = model_json_text(port, "hostIP");
-    if (!host_network && ip != NULL && strchr(ip, ':') != NULL && strcmp(ip, "::") != 0)
+    if (!host_network && ip != NULL && strchr(ip, ':') != NULL && !string_equal(ip, "::"))
         model_check_report(checker, MODEL_PATH_KEY(path, "hostIP"), MODEL_REASON_INVALID,
                            "must be an IPv4 address; omit it to listen on all addresses");
     struct buf key;
@@ -258,7 +260,7 @@ static void check_dns(struct model_checker *checker, const json_t *object,
     const json_t *config = json_object_get(object, "dnsConfig");
     const struct model_path *at = MODEL_PATH_KEY(path, "dnsConfig");
     const char *policy = model_json_text(object, "dnsPolicy");
-    if (policy != NULL && strcmp(policy, "None") == 0 &&
+    if (policy != NULL && string_equal(policy, "None") &&
         json_array_size(json_object_get(config, "nameservers")) == 0)
         model_check_report(checker, config != NULL ? MODEL_PATH_KEY(at, "nameservers") : at,
                            MODEL_REASON_REQUIRED, "must list nameservers when dnsPolicy is None");
@@ -299,7 +301,7 @@ static void check_namespaces(struct model_checker *checker, const json_t *spec,
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = model_json_text(json_array_get(list, i), "name");
         const char *host =
-            name != NULL && strncmp(name, "net.", 4) == 0 ? "hostNetwork" : "hostIPC";
+            name != NULL && string_has_prefix(name, "net.") ? "hostNetwork" : "hostIPC";
         if (json_is_true(json_object_get(spec, host)))
             model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
                                MODEL_REASON_INVALID, "would affect the host, because %s is true",
@@ -313,7 +315,7 @@ static void check_scheduling(struct model_checker *checker, json_t *object,
     const char *scheduler = model_json_text(object, "schedulerName");
     json_auto_t *gates = model_json_require(json_object());
     /* The default is not stored, so that naming it does not change the template hash. */
-    if (scheduler != NULL && strcmp(scheduler, MODEL_SCHEDULER_DEFAULT) == 0)
+    if (scheduler != NULL && string_equal(scheduler, MODEL_SCHEDULER_DEFAULT))
         json_object_del(object, "schedulerName");
     check_names(checker, object, "schedulingGates", gates, path);
     if (json_object_get(object, "schedulingGates") != NULL &&

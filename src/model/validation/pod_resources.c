@@ -4,6 +4,7 @@
 #include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
@@ -23,7 +24,7 @@ static void check_pod_level_names(struct model_checker *checker, const json_t *r
 {
     for (size_t i = 0; i < ARRAY_LENGTH(amount_lists); i++)
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, amount_lists[i]))
-            if (strcmp(name, "cpu") != 0 && strcmp(name, "memory") != 0)
+            if (!string_equal(name, "cpu") && !string_equal(name, "memory"))
                 model_check_report(
                     checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, amount_lists[i]), name),
                     MODEL_REASON_NOT_SUPPORTED,
@@ -73,8 +74,8 @@ static void check_resize_policy(struct model_checker *checker, const json_t *spe
         if (field_find(policies, "resourceName", field_text(policy, "resourceName")) != policy)
             model_check_report(checker, MODEL_PATH_INDEX(at, i), MODEL_REASON_DUPLICATE,
                                "%s already has a policy", field_text(policy, "resourceName"));
-        if (strcmp(field_text(spec, "restartPolicy"), "Never") == 0 &&
-            strcmp(field_text(policy, "restartPolicy"), "NotRequired") != 0)
+        if (string_equal(field_text(spec, "restartPolicy"), "Never") &&
+            !string_equal(field_text(policy, "restartPolicy"), "NotRequired"))
             model_check_report(checker, at, MODEL_REASON_INVALID,
                                "must be NotRequired when the pod's restartPolicy is Never");
     }
@@ -126,12 +127,12 @@ static bool check_resized_list(struct model_checker *checker, const json_t *was,
                            "containers may not be added or removed on resize");
     for (size_t i = 0; i < json_array_size(before) && is_same; i++) {
         const json_t *old = json_array_get(before, i), *next = json_array_get(after, i);
-        is_same = strcmp(field_text(old, "name"), field_text(next, "name")) == 0;
+        is_same = string_equal(field_text(old, "name"), field_text(next, "name"));
         if (!is_same)
             model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
                                MODEL_REASON_FORBIDDEN,
                                "containers may not be renamed or reordered on resize");
-        else if (strcmp(name, "containers") == 0 || model_container_is_sidecar(old))
+        else if (string_equal(name, "containers") || model_container_is_sidecar(old))
             check_no_removal(checker, old, next, MODEL_PATH_INDEX(at, i));
         else if (!json_equal(old, next))
             model_check_report(checker, path, MODEL_REASON_FORBIDDEN,
@@ -154,7 +155,7 @@ int model_check_resize(struct bytes before, struct bytes after, struct model_iss
                            "pods with pod-level resources cannot be resized");
         return -1;
     }
-    if (strcmp(model_qos_class(was), model_qos_class(is)) != 0)
+    if (!string_equal(model_qos_class(was), model_qos_class(is)))
         model_check_report(&checker, path, MODEL_REASON_INVALID,
                            "Pod QOS Class may not change as a result of resizing");
     for (size_t l = 0; l < ARRAY_LENGTH(sized_lists); l++)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -84,7 +85,7 @@ static bool report_choice(struct model_checker *checker, const struct model_sche
 static bool listed(const char *const *values, const char *text)
 {
     for (; *values != NULL; values++)
-        if (strcmp(*values, text) == 0)
+        if (string_equal(*values, text))
             return true;
     return false;
 }
@@ -121,7 +122,7 @@ static json_t *capability_json(const char *text)
     for (const char *c = text; *c != '\0' && count < MODEL_WORD_CHARS_MAX; c++)
         name[count++] = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c);
     name[count] = '\0';
-    return json_string(strncmp(name, "CAP_", 4) == 0 ? name + 4 : name);
+    return json_string(string_has_prefix(name, "CAP_") ? name + 4 : name);
 }
 
 static json_t *check_text(struct model_checker *checker, const struct model_schema_field *field,
@@ -196,7 +197,7 @@ static json_t *check_boolean(struct model_checker *checker, json_t *json,
     if (json_is_boolean(json))
         return json_incref(json);
     const char *text = json_string_value(json);
-    if (text != NULL && (strcmp(text, "true") == 0 || strcmp(text, "false") == 0))
+    if (text != NULL && (string_equal(text, "true") || string_equal(text, "false")))
         model_check_report(checker, path, MODEL_REASON_TYPE_INVALID,
                            "must be true or false, not a string; write %s without quotes", text);
     else if (text != NULL)
@@ -277,7 +278,7 @@ static void report_quantity(struct model_checker *checker, enum model_resource_k
         model_check_report(checker, path, MODEL_REASON_INVALID,
                            "'%.*s' is not an integer; devices cannot be divided",
                            MODEL_SHOWN_CHARS_MAX, text);
-    else if (result == MODEL_QUANTITY_FRACTION && strcmp(text + digits, "m") == 0)
+    else if (result == MODEL_QUANTITY_FRACTION && string_equal(text + digits, "m"))
         model_check_report(checker, path, MODEL_REASON_INVALID,
                            "'%s' means thousandths of a byte; did you mean %.*sM or %.*sMi?", text,
                            (int)digits, text, (int)digits, text);

@@ -62,7 +62,7 @@ const struct model_schema_object model_schema_status_document = {
 /* Accepts "Z" and offsets such as "+01:00". */
 static bool is_time_zone(const char *text)
 {
-    if (strcmp(text, "Z") == 0)
+    if (string_equal(text, "Z"))
         return true;
     return strlen(text) == 6 && strchr("+-", text[0]) != NULL && text[3] == ':' &&
            strspn(text + 1, "0123456789") == 2 && strspn(text + 4, "0123456789") == 2 &&
@@ -76,7 +76,7 @@ static bool is_time(const char *text)
     wall_ms_t wall_ms = 0;
     TEXT_FORMAT(seconds, "%.*sZ", SECONDS_CHARS, text);
     if (strlen(text) <= SECONDS_CHARS || !timestamp_parse(seconds, &wall_ms) ||
-        strcmp(timestamp_format(wall_ms, again), seconds) != 0)
+        !string_equal(timestamp_format(wall_ms, again), seconds))
         return false;
     const char *rest = text + SECONDS_CHARS;
     size_t digits = rest[0] == '.' ? strspn(rest + 1, "0123456789") : 0;
@@ -148,7 +148,7 @@ static const struct protobuf_field *find_field(const struct protobuf_message *me
         const struct protobuf_field *field = &model_protobuf_fields[message->first_field_index + i];
         if (field->form == PROTOBUF_INLINE)
             field = find_field(&model_protobuf_messages[field->message_index], name);
-        if (field != NULL && strcmp(field->name, name) == 0)
+        if (field != NULL && string_equal(field->name, name))
             return field;
     }
     return NULL;
@@ -233,8 +233,8 @@ static json_t *check_message(struct model_checker *checker, const struct protobu
 static const struct protobuf_field *find_status(const char *api_version, const char *kind)
 {
     for (size_t i = 0; i < model_protobuf_messages_count; i++)
-        if (strcmp(model_protobuf_messages[i].api_version, api_version) == 0 &&
-            strcmp(model_protobuf_messages[i].name, kind) == 0)
+        if (string_equal(model_protobuf_messages[i].api_version, api_version) &&
+            string_equal(model_protobuf_messages[i].name, kind))
             return find_field(&model_protobuf_messages[i], "status");
     return NULL;
 }

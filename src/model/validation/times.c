@@ -64,7 +64,7 @@ static bool parse_date(const char *text, int64_t *ret_seconds)
 /* Parses "Z" or an offset such as "+02:00", and subtracts it from `*seconds`. */
 static bool parse_zone(const char *text, int64_t *seconds)
 {
-    if (strcmp(text, "Z") == 0)
+    if (string_equal(text, "Z"))
         return true;
     if ((text[0] != '+' && text[0] != '-') || !has_shape(text + 1, "00:00") || text[6] != '\0' ||
         number_at(text + 1, 2) > 23 || number_at(text + 4, 2) > 59)

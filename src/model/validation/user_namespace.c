@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "model/pod/volume_type.h"
@@ -40,7 +41,7 @@ static void check_propagation(struct model_checker *checker, const json_t *conta
     const struct model_path *at = MODEL_PATH_KEY(path, "volumeMounts");
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const char *propagation = model_json_text(json_array_get(mounts, i), "mountPropagation");
-        if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
+        if (propagation != NULL && string_equal(propagation, "Bidirectional"))
             model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "mountPropagation"),
                                MODEL_REASON_FORBIDDEN,
                                "cannot be Bidirectional when hostUsers is false: mounts do not "

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -34,8 +35,8 @@ static void check_one(struct model_checker *checker, const json_t *object,
 static bool is_subscripted(const char *text, const char *map, enum model_format format)
 {
     size_t map_count = strlen(map), count = strlen(text);
-    if (strncmp(text, map, map_count) != 0 || strncmp(text + map_count, "['", 2) != 0 ||
-        count < map_count + 5 || strcmp(text + count - 2, "']") != 0)
+    if (strncmp(text, map, map_count) != 0 || !string_has_prefix(text + map_count, "['") ||
+        count < map_count + 5 || !string_equal(text + count - 2, "']"))
         return false;
     MEM_AUTO char *key = mem_strndup(text + map_count + 2, count - map_count - 4);
     return model_format_fits(format, key);
@@ -49,7 +50,7 @@ static void check_field_ref(struct model_checker *checker, const json_t *owner,
     const json_t *object = json_object_get(owner, "fieldRef");
     const struct model_path *path = MODEL_PATH_KEY(owner_path, "fieldRef");
     const char *version = model_json_text(object, "apiVersion");
-    if (version != NULL && strcmp(version, "v1") != 0)
+    if (version != NULL && !string_equal(version, "v1"))
         model_check_report(checker, MODEL_PATH_KEY(path, "apiVersion"), MODEL_REASON_NOT_SUPPORTED,
                            "unsupported value '%.*s': must be v1", MODEL_SHOWN_CHARS_MAX, version);
     const char *text = model_json_text(object, "fieldPath");
@@ -59,7 +60,7 @@ static void check_field_ref(struct model_checker *checker, const json_t *owner,
     struct model_nearest nearest;
     model_nearest_init(&nearest, text);
     for (; *allowed != NULL; allowed++) {
-        if (strcmp(*allowed, text) == 0)
+        if (string_equal(*allowed, text))
             return;
         model_nearest_offer(&nearest, *allowed);
     }
@@ -85,7 +86,7 @@ void model_check_amount_ref(struct model_checker *checker, json_t *object,
     uint64_t whole = 0;
     if (resource == NULL)
         return;
-    while (model_amount_names[index] != NULL && strcmp(model_amount_names[index], resource) != 0)
+    while (model_amount_names[index] != NULL && !string_equal(model_amount_names[index], resource))
         index++;
     if (model_amount_names[index] == NULL && model_huge_page_bytes_of_amount(resource) == 0) {
         model_check_report(checker, MODEL_PATH_KEY(path, "resource"), MODEL_REASON_NOT_SUPPORTED,

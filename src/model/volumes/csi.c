@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "kinds/common.h"
 #include "model/pod/source_volume.h"
@@ -58,13 +59,13 @@ static const char *attribute_problem(const char *name, const char *value, enum t
     for (const char *at = value; *at != '\0'; at++)
         if ((unsigned char)*at < ' ')
             return "must not contain control characters";
-    if (strcmp(name, "sha256") == 0 &&
+    if (string_equal(name, "sha256") &&
         (strlen(value) != 64 || strspn(value, "0123456789abcdef") != 64))
         return "must be 64 lowercase hexadecimal digits";
-    if (strcmp(name, "endpoint") == 0 && target_of(value) != TARGET_FILE)
+    if (string_equal(name, "endpoint") && target_of(value) != TARGET_FILE)
         return "must start with https:// or http://";
     for (size_t i = 0; i < ARRAY_LENGTH(known); i++)
-        if (strcmp(name, known[i].name) == 0)
+        if (string_equal(name, known[i].name))
             return (known[i].targets & target) != 0 ? NULL : known[i].otherwise;
     return "is unknown; use url, sha256, include, exclude, endpoint, region or version";
 }
@@ -92,7 +93,7 @@ static void check_attributes(struct model_checker *checker, json_t *attributes,
 
 bool model_csi_is_source(const char *driver)
 {
-    return strcmp(driver, MODEL_SOURCE_DRIVER) == 0;
+    return string_equal(driver, MODEL_SOURCE_DRIVER);
 }
 
 bool model_csi_is_external(const char *driver)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "source.h"
 
 enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
@@ -39,7 +40,7 @@ static const char *problem_of(enum option_value wanted, const char *value)
                    ? NULL
                    : "requires a number";
     for (size_t i = 0; value != NULL && i < ARRAY_LENGTH(versions); i++)
-        if (strcmp(value, versions[i]) == 0)
+        if (string_equal(value, versions[i]))
             return NULL;
     return "must be 4, 4.0, 4.1 or 4.2: older versions need helper programs on the nodes";
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -15,7 +16,7 @@
 const struct model_volume_type *model_volume_type_find(const char *name)
 {
     for (const struct model_volume_type *type = model_volume_types; type->name != NULL; type++)
-        if (strcmp(type->name, name) == 0)
+        if (string_equal(type->name, name))
             return type;
     return NULL;
 }

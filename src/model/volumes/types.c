@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "decode/value_sources.h"
 #include "encoding/json/json.h"
 #include "model/pod/huge_pages.h"
@@ -17,7 +18,7 @@ void model_check_empty_dir_volume_source(struct model_checker *checker, json_t *
                                          const struct model_path *path)
 {
     const char *medium = model_json_text(object, "medium");
-    if (medium != NULL && strcmp(medium, "Memory") != 0 && !model_is_huge_medium(medium))
+    if (medium != NULL && !string_equal(medium, "Memory") && !model_is_huge_medium(medium))
         model_check_dubious(checker, MODEL_PATH_KEY(path, "medium"), MODEL_REASON_NOT_SUPPORTED,
                             "unsupported value '%.*s': must be Memory, HugePages, HugePages-SIZE, "
                             "or empty for the node's disk",
@@ -28,7 +29,7 @@ static void decode_empty_dir(struct model_arena *arena, const struct kube_volume
                              struct model_volume *volume)
 {
     const char *medium = source->empty_dir->medium;
-    volume->memory = strcmp(medium, "Memory") == 0;
+    volume->memory = string_equal(medium, "Memory");
     volume->has_huge_pages = model_is_huge_medium(medium);
     volume->has_unknown_medium = medium[0] != '\0' && !volume->memory && !volume->has_huge_pages;
     (void)model_quantity_parse_whole(source->empty_dir->size_limit, &volume->size_limit_bytes);

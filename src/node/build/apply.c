@@ -158,7 +158,7 @@ static json_int_t duration_ns_of(const char *text)
         double ns;
     } units[] = {{"ns", 1}, {"us", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 6e10}, {"h", 36e11}};
     double duration_ns = 0;
-    while (*text != '\0' && strcmp(text, "0") != 0) {
+    while (*text != '\0' && !string_equal(text, "0")) {
         size_t digits = strspn(text, "0123456789.");
         size_t i = 0;
         while (i < ARRAY_LENGTH(units) && !string_has_prefix(text + digits, units[i].name))

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 
 #define BIND   (1U << MOUNT_BIND)
@@ -222,7 +223,7 @@ static int complete(struct applier *applier, const char *from, struct step_mount
         return error_set(error, ERROR_INVALID, "target=PATH is required");
     if (apply_absolute_path(applier, mount->target, &mount->target, error) < 0)
         return -1;
-    if (strcmp(mount->target, "/") == 0)
+    if (string_equal(mount->target, "/"))
         return error_set(error, ERROR_INVALID, "the target cannot be /");
     if (mount->id[0] == '\0')
         mount->id = mount->target;
@@ -268,7 +269,7 @@ int apply_mounts(struct applier *applier, const struct dockerfile_instruction *i
     struct build *build = applier->scope.build;
     step->mounts = arena_alloc(&build->plan, instruction->flags_count + 1, sizeof(step->mounts[0]));
     for (size_t i = 0; i < instruction->flags_count; i++)
-        if (strcmp(instruction->flags[i].name, "mount") == 0 &&
+        if (string_equal(instruction->flags[i].name, "mount") &&
             plan_mount(applier, instruction->flags[i].value, &step->mounts[step->mounts_count++],
                        error) < 0)
             return -1;

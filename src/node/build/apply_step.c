@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "apply.h"
-#include "base/ascii.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "dockerfile/mode.h"
@@ -34,7 +33,7 @@ int apply_origin(struct applier *applier, const char *name, const struct tree **
     if (stage >= (long)applier->stage)
         return error_set(error, ERROR_INVALID, "stage %.60s must be defined before this stage",
                          name);
-    if (stage < 0 && strcmp(name, "scratch") != 0 && base_get(build, name, &base, error) < 0)
+    if (stage < 0 && !string_equal(name, "scratch") && base_get(build, name, &base, error) < 0)
         return -1;
     *ret_origin = stage >= 0 ? &build->stages[stage].tree : base != NULL ? &base->tree : &scratch;
     return 0;
@@ -66,7 +65,7 @@ int apply_run(struct applier *applier, const struct dockerfile_instruction *inst
     if (network != NULL && !string_in_list(network, networks))
         return error_set(error, ERROR_INVALID, "--network must be default, host or none");
     step->kind = STEP_RUN;
-    step->no_network = network != NULL && strcmp(network, "none") == 0;
+    step->no_network = network != NULL && string_equal(network, "none");
     if (apply_mounts(applier, instruction, step, error) < 0 ||
         apply_absolute_path(applier, "", &step->directory, error) < 0)
         return -1;
@@ -95,7 +94,7 @@ static bool flag_is(const struct dockerfile_instruction *instruction, const char
                     const char *value)
 {
     const char *given = dockerfile_flag(instruction, name);
-    return given != NULL && strcmp(given, value) == 0;
+    return given != NULL && string_equal(given, value);
 }
 
 static int read_excludes(struct applier *applier, const struct dockerfile_instruction *instruction,
@@ -103,7 +102,7 @@ static int read_excludes(struct applier *applier, const struct dockerfile_instru
 {
     buf_auto_t lines = BUF_INIT;
     for (size_t i = 0; i < instruction->flags_count; i++)
-        if (strcmp(instruction->flags[i].name, "exclude") == 0)
+        if (string_equal(instruction->flags[i].name, "exclude"))
             buf_printf(&lines, " %s\n", instruction->flags[i].value);
     return dockerfile_ignore_parse(buf_text(&lines), lines.size_bytes, &applier->scope.build->plan,
                                    &step->exclude, error);
@@ -138,8 +137,8 @@ static int read_flags(struct applier *applier, const struct dockerfile_instructi
 static const char *file_name(const char *path)
 {
     const char *name = path_base(path);
-    return name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "__unnamed__"
-                                                                                : name;
+    return name[0] == '\0' || string_equal(name, ".") || string_equal(name, "..") ? "__unnamed__"
+                                                                                  : name;
 }
 
 /* Returns the decoded path of a URL, without trailing slashes. */
@@ -165,7 +164,7 @@ static int plan_source(struct applier *applier, const struct dockerfile_instruct
     const char *path = is_http ? url_path(&applier->scope.build->plan, text) : "";
     const char *extension = strrchr(path, '.');
     if (string_has_prefix(text, "git@") || string_has_prefix(text, "git://") ||
-        string_has_prefix(text, "ssh://") || (extension != NULL && strcmp(extension, ".git") == 0))
+        string_has_prefix(text, "ssh://") || (extension != NULL && string_equal(extension, ".git")))
         return error_set(error, ERROR_UNSUPPORTED,
                          "Git sources are not supported; use RUN git clone, or ADD an archive");
     if (is_http && instruction->verb != DOCKERFILE_ADD)
@@ -209,7 +208,7 @@ static int plan_target(struct applier *applier, const char *word, struct step *s
     if (scope_expand(&applier->scope, word, &text, error) < 0 ||
         apply_absolute_path(applier, text, &step->target, error) < 0)
         return -1;
-    if (path_base(text)[0] != '\0' && strcmp(path_base(text), ".") != 0)
+    if (path_base(text)[0] != '\0' && !string_equal(path_base(text), "."))
         return 0;
     TEXT_FORMAT(directory, "%s/", step->target);
     return plan_keep(applier->scope.build, directory, &step->target, error);

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "image/source.h"
 
@@ -72,7 +73,7 @@ int base_get(struct build *build, const char *name, const struct base **ret_base
              struct error *error)
 {
     for (size_t i = 0; i < build->bases_count; i++) {
-        if (strcmp(build->bases[i]->name, name) == 0) {
+        if (string_equal(build->bases[i]->name, name)) {
             *ret_base = build->bases[i];
             return 0;
         }

@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build/builder.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
@@ -37,7 +38,7 @@ static int remove_layers(const struct build *build, struct error *error)
     const struct dirent *entry = NULL;
     int result = dir == NULL ? error_set_errno(error, errno, "%s", build->work_dir) : 0;
     while (result == 0 && (entry = readdir(dir)) != NULL)
-        if (entry->d_name[0] != '.' && strcmp(entry->d_name, "cache") != 0 &&
+        if (entry->d_name[0] != '.' && !string_equal(entry->d_name, "cache") &&
             dirtree_remove(build->work_fd, entry->d_name) < 0)
             result = error_set_errno(error, errno, "%s/%s", build->work_dir, entry->d_name);
     if (dir != NULL)

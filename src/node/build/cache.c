@@ -2,10 +2,10 @@
  * the image history. Deleting the images clears the cache. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "image/namespace.h"
 
@@ -65,7 +65,8 @@ int cache_open(struct cache *cache, const char *images_dir, const char *namespac
         json_auto_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_auto_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
         if (config != NULL && manifest != NULL && !list.items[i].is_pulled &&
-            strcmp(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name) == 0)
+            string_equal(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)),
+                         namespace_name))
             add_image(cache, config, manifest);
     }
     image_list_fini(&list);
@@ -86,7 +87,7 @@ void cache_close(struct cache *cache)
 const struct cached *cache_find(const struct cache *cache, const char *key)
 {
     for (size_t i = 0; i < cache->count; i++)
-        if (strcmp(cache->items[i].key, key) == 0)
+        if (string_equal(cache->items[i].key, key))
             return &cache->items[i];
     return NULL;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/text.h"
 #include "files.h"
 #include "http/client.h"
 #include "os/file.h"
@@ -83,7 +84,7 @@ int download(struct build *build, const char *url, const char *checksum, int fd,
                      ? -1
                      : store_body(build, exchange, fd, digest, error);
     digest_take(digest, actual);
-    if (result == 0 && checksum != NULL && strcmp(actual, checksum) != 0)
+    if (result == 0 && checksum != NULL && !string_equal(actual, checksum))
         result = error_set(error, ERROR_CORRUPT, "the checksum is %s, not %s", actual, checksum);
     if (result == 0)
         set_time(exchange, fd);

@@ -39,9 +39,9 @@ int path_resolve(int root_fd, const char *path, char ret_path[static PATH_MAX], 
         return -1;
     for (char *rest = pending; rest != NULL;) {
         const char *name = strsep(&rest, "/");
-        if (strcmp(name, "..") == 0 && ret_path[0] != '\0')
+        if (string_equal(name, "..") && ret_path[0] != '\0')
             *strrchr(ret_path, '/') = '\0';
-        if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+        if (name[0] == '\0' || string_equal(name, ".") || string_equal(name, ".."))
             continue;
         if (path_format(next, ret_path, name, error) < 0)
             return -1;

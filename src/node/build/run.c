@@ -54,17 +54,17 @@ static void fail_step(struct runner *runner, const char *message)
 static void check_failures(struct runner *runner, const struct runtime_status *status)
 {
     const struct runtime_container_status *container = status->containers;
-    if (strcmp(status->reason, "FailedCreatePodSandBox") == 0)
+    if (string_equal(status->reason, "FailedCreatePodSandBox"))
         fail_step(runner, status->message);
     else if (status->containers_count > 0 && container->state == RUNTIME_CONTAINER_WAITING &&
-             strcmp(container->reason, "CreateContainerError") == 0)
+             string_equal(container->reason, "CreateContainerError"))
         fail_step(runner, container->message);
 }
 
 static void on_status(void *user, const struct runtime_status *status)
 {
     struct runner *runner = user;
-    if (strcmp(status->id, runner->id) != 0)
+    if (!string_equal(status->id, runner->id))
         return;
     runner->gone = status->gone;
     if (status->containers_count > 0 && status->containers[0].has_terminated) {
@@ -101,7 +101,7 @@ static void on_signal(uv_signal_t *signal, int number)
 static void keep_layer(void *user, const char *pod_id, const char *directory)
 {
     struct runner *runner = user;
-    if (strcmp(pod_id, runner->id) == 0 && rename(directory, runner->upper) < 0)
+    if (string_equal(pod_id, runner->id) && rename(directory, runner->upper) < 0)
         runner->keep_errnum = errno;
 }
 
@@ -292,7 +292,7 @@ static int step_result(const struct runner *runner, struct error *error)
         return error_set_errno(error, runner->keep_errnum, "cannot save the step's layer");
     if (last->exit_code == 0)
         return 0;
-    if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
+    if (string_equal(last->reason, "StartError") || last->reason[0] == '\0')
         return error_set(error, ERROR_INVALID, "%s", last->message);
     /* Report a full disk here, because the step could not have written its own error message. */
     if (disk_is_full(runner->build))

@@ -66,7 +66,7 @@ static int copy_source(const struct preparing *preparing, const struct source *s
     fd_close(fd);
     if (result == 0 && !source->has_owners) {
         status.st_uid = status.st_gid = 0;
-        status.st_mode = strcmp(path, ".") == 0 ? S_IFDIR | 0755 : status.st_mode;
+        status.st_mode = string_equal(path, ".") ? S_IFDIR | 0755 : status.st_mode;
     }
     if (result == 0 && S_ISDIR(status.st_mode))
         result = create_directory(preparing->scratch_fd, name, status.st_uid, status.st_gid,

@@ -6,7 +6,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -24,7 +24,7 @@ int source_list(int fd, struct image_strings *names, struct error *error)
         return -1;
     }
     while ((entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
             image_strings_add(names, entry->d_name);
     closedir(dir);
     image_strings_sort(names);
@@ -113,7 +113,7 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
         result = source_list(fd, &names, error);
     }
     for (size_t i = 0; result == 0 && i < names.count; i++) {
-        if (strcmp(names.items[i], component) != 0 &&
+        if (!string_equal(names.items[i], component) &&
             !dockerfile_matches(component, names.items[i]))
             continue;
         result = join(finder->path, path_bytes, names.items[i], error);
@@ -286,7 +286,7 @@ int source_each_attribute(const struct source_entry *entry,
                               : 0;
     for (ssize_t at = 0; at < names_bytes; at += (ssize_t)strlen(names + at) + 1) {
         const char *name = names + at;
-        if (strcmp(name, "security.capability") != 0 &&
+        if (!string_equal(name, "security.capability") &&
             (!string_has_prefix(name, "user.") || string_has_prefix(name, "user.overlay.")))
             continue;
         ssize_t size_bytes = getxattr(path, name, value, sizeof(value));

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 
 #define STAGES_NEEDED_MAX 256
@@ -29,8 +29,8 @@ static int check_platform(const struct scope *scope, const struct dockerfile_ins
         return 0;
     if (scope_expand(scope, platform, &platform, error) < 0)
         return -1;
-    if (strcmp(platform, "linux") == 0 || strcmp(platform, ARCHITECTURE) == 0 ||
-        strcmp(platform, PLATFORM) == 0 || string_has_prefix(platform, PLATFORM "/"))
+    if (string_equal(platform, "linux") || string_equal(platform, ARCHITECTURE) ||
+        string_equal(platform, PLATFORM) || string_has_prefix(platform, PLATFORM "/"))
         return 0;
     return error_set(error, ERROR_UNSUPPORTED, "--platform=%s: this node can only build for %s",
                      platform, PLATFORM);
@@ -50,7 +50,7 @@ static int find_base(struct build *build, size_t index, struct error *error)
     stage->parent = dockerfile_find_stage(&build->dockerfile, name, index);
     if (stage->parent >= 0)
         build->stages[stage->parent].is_needed = true;
-    return stage->parent >= 0 || strcmp(name, "scratch") == 0
+    return stage->parent >= 0 || string_equal(name, "scratch")
                ? 0
                : base_get(build, name, &stage->base, error);
 }
@@ -115,8 +115,8 @@ static void mark_origins(struct build *build, size_t index,
         const struct dockerfile_flag *flag = &instruction->flags[i];
         struct error ignored = ERROR_INIT;
         json_auto_t *fields =
-            strcmp(flag->name, "mount") == 0 ? mount_fields(flag->value, &ignored) : NULL;
-        const char *name = strcmp(flag->name, "from") == 0
+            string_equal(flag->name, "mount") ? mount_fields(flag->value, &ignored) : NULL;
+        const char *name = string_equal(flag->name, "from")
                                ? flag->value
                                : json_text(json_object_get(fields, "from"));
         long found = stages_find_origin(build, name, index);

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "dockerfile/expand.h"
 
@@ -25,7 +26,7 @@ static const char *const proxies[][2] = {{"HTTP_PROXY", "http_proxy"},
 bool scope_is_proxy(const char *name)
 {
     for (size_t i = 0; i < PROXIES_COUNT; i++)
-        if (strcmp(proxies[i][0], name) == 0 || strcmp(proxies[i][1], name) == 0)
+        if (string_equal(proxies[i][0], name) || string_equal(proxies[i][1], name))
             return true;
     return false;
 }

@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "csi_internal.h"
 #include "pool/child.h"
 #include "records.h"
@@ -60,7 +61,7 @@ void csi_retry_note(struct csi *csi, struct csi_retry *retry, const struct error
     }
     retry->pause_ms = backoff_next_ms(retry->pause_ms, RETRY_MS_MIN, RETRY_MS_MAX);
     retry->at_ms = uv_now(csi->options.loop) + retry->pause_ms;
-    if (strcmp(retry->error.message, error->message) != 0 && !csi->is_closing)
+    if (!string_equal(retry->error.message, error->message) && !csi->is_closing)
         csi->options.on_failure(csi->options.user, error);
     retry->error = *error;
 }

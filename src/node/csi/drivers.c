@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "csi_internal.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
@@ -129,7 +130,7 @@ static void note_socket(struct csi *csi, const char *path, struct timespec creat
     size_t count = 0;
     LIST_FOREACH (plugin, &csi->plugins, in_csi) {
         count++;
-        if (strcmp(plugin->socket, path) == 0 && plugin->created.tv_sec == created.tv_sec &&
+        if (string_equal(plugin->socket, path) && plugin->created.tv_sec == created.tv_sec &&
             plugin->created.tv_nsec == created.tv_nsec) {
             plugin->is_listed = true;
             return;
@@ -193,7 +194,7 @@ const json_t *csi_driver_find(const struct csi *csi, const char *name, struct er
 {
     const struct csi_plugin *plugin;
     LIST_FOREACH (plugin, &csi->plugins, in_csi)
-        if (plugin->is_registered && strcmp(field_text(plugin->driver, "name"), name) == 0)
+        if (plugin->is_registered && string_equal(field_text(plugin->driver, "name"), name))
             return plugin->driver;
     error_set(error, ERROR_NOT_FOUND,
               "CSI driver %s is not registered on this node; check the driver's pod", name);

@@ -162,14 +162,14 @@ static uint64_t access_mode_of(const struct csi_arguments *arguments)
         SINGLE_NODE_MULTI_WRITER,
     };
     const char *mode = json_text(json_array_get(field_at(arguments->request, "accessModes"), 0));
-    if (strcmp(mode, "ReadOnlyMany") == 0)
+    if (string_equal(mode, "ReadOnlyMany"))
         return MULTI_NODE_READER_ONLY;
-    if (strcmp(mode, "ReadWriteMany") == 0)
+    if (string_equal(mode, "ReadWriteMany"))
         return MULTI_NODE_MULTI_WRITER;
     if (!csi_driver_can(arguments->driver, CSI_CAN_COUNT_WRITERS))
         return SINGLE_NODE_WRITER;
-    return strcmp(mode, "ReadWriteOncePod") == 0 ? SINGLE_NODE_SINGLE_WRITER
-                                                 : SINGLE_NODE_MULTI_WRITER;
+    return string_equal(mode, "ReadWriteOncePod") ? SINGLE_NODE_SINGLE_WRITER
+                                                  : SINGLE_NODE_MULTI_WRITER;
 }
 
 /* Appends a VolumeCapability. */

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_list.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "csi_internal.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
@@ -225,9 +226,9 @@ static bool needs_group(const json_t *request, const json_t *driver)
     const char *policy = field_text(request, "fsGroupPolicy");
     const json_t *modes = field_at(request, "accessModes");
     if (field_at(request, "fsGroup") == NULL || field_true(request, "readOnly") ||
-        csi_driver_can(driver, CSI_CAN_SET_GROUP) || strcmp(policy, "None") == 0)
+        csi_driver_can(driver, CSI_CAN_SET_GROUP) || string_equal(policy, "None"))
         return false;
-    return strcmp(policy, "File") == 0 ||
+    return string_equal(policy, "File") ||
            (field_text(request, "fsType")[0] != '\0' &&
             (modes == NULL || json_list_has(modes, "ReadWriteOnce") ||
              json_list_has(modes, "ReadWriteOncePod")));

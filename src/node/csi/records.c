@@ -17,6 +17,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "csi/csi.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
@@ -68,7 +69,7 @@ void csi_target_path(const char *dir, const char *pod_uid, const char *name, str
 bool csi_targets_share_name(const char *a, const char *b)
 {
     const char *rest_a = strstr(a, POD_VOLUMES_DIR), *rest_b = strstr(b, POD_VOLUMES_DIR);
-    return rest_a != NULL && rest_b != NULL && strcmp(rest_a, rest_b) == 0;
+    return rest_a != NULL && rest_b != NULL && string_equal(rest_a, rest_b);
 }
 
 void csi_staging_path(const char *dir, const json_t *record, struct buf *path)
@@ -80,7 +81,7 @@ void csi_staging_path(const char *dir, const json_t *record, struct buf *path)
 
 static bool is_staging_path(const char *path)
 {
-    return strcmp(strrchr(path, '/') + 1, STAGING_NAME) == 0;
+    return string_equal(strrchr(path, '/') + 1, STAGING_NAME);
 }
 
 static char *directory_of(const char *path)
@@ -151,7 +152,7 @@ static bool is_network_type(const char *type)
     static const char *const types[] = {"nfs",  "nfs4",   "cifs",   "smb3",
                                         "ceph", "lustre", "beegfs", "fuse"};
     for (size_t i = 0; i < ARRAY_LENGTH(types); i++)
-        if (strcmp(type, types[i]) == 0)
+        if (string_equal(type, types[i]))
             return true;
     return string_has_prefix(type, "fuse.");
 }
@@ -167,7 +168,7 @@ enum csi_mount_kind csi_mount_kind(const char *table, const char *path)
         return kind;
     while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) /* The last hides the others. */
         if (string_has_prefix(entry.mnt_dir, parent) &&
-            strcmp(entry.mnt_dir + strlen(parent), path + strlen(dir)) == 0)
+            string_equal(entry.mnt_dir + strlen(parent), path + strlen(dir)))
             kind = is_network_type(entry.mnt_type) ? CSI_MOUNT_NETWORK : CSI_MOUNT_OTHER;
     (void)endmntent(mounts);
     return kind == CSI_MOUNT_NONE && readlink(path, line, sizeof(line)) > 0 ? CSI_MOUNT_LINK : kind;
@@ -201,7 +202,7 @@ static void visit_record(const struct record_search *search, const char *dir, co
     (void)file_read(AT_FDCWD, buf_text(&file), O_NOFOLLOW | O_NONBLOCK, RECORD_BYTES_MAX, &text,
                     &ERROR_INIT);
     json_auto_t *record = json_loads(buf_text(&text), 0, NULL);
-    if (strcmp(field_text(record, CSI_RECORD_OWNER), search->owner) == 0 &&
+    if (string_equal(field_text(record, CSI_RECORD_OWNER), search->owner) &&
         csi_is_driver_name(field_text(record, CSI_RECORD_DRIVER)))
         search->visit(search->context, buf_text(&path), record);
 }

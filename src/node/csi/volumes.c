@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "csi_internal.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
@@ -15,7 +16,7 @@
 
 static bool has_same(const json_t *a, const json_t *b, const char *member)
 {
-    return strcmp(field_text(a, member), field_text(b, member)) == 0;
+    return string_equal(field_text(a, member), field_text(b, member));
 }
 
 static struct csi_volume *find_volume(const struct csi *csi, const json_t *record)
@@ -137,7 +138,7 @@ static struct csi_mount *find_mount_at(const struct csi *csi, const char *path)
     struct csi_mount *mount;
     LIST_FOREACH (volume, &csi->volumes, in_csi)
         LIST_FOREACH (mount, &volume->mounts, in_volume)
-            if (strcmp(mount->target.path, path) == 0)
+            if (string_equal(mount->target.path, path))
                 return mount;
     return NULL;
 }
@@ -347,7 +348,7 @@ bool csi_has_pod(const struct csi *csi, const char *pod_id)
     const struct csi_mount *mount;
     LIST_FOREACH (volume, &csi->volumes, in_csi)
         LIST_FOREACH (mount, &volume->mounts, in_volume)
-            if (strcmp(field_text(mount->target.record, CSI_RECORD_POD), pod_id) == 0)
+            if (string_equal(field_text(mount->target.record, CSI_RECORD_POD), pod_id))
                 return true;
     return false;
 }

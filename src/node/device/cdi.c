@@ -35,8 +35,8 @@ static bool has_same_variables(const struct device_edits *a, const struct device
 {
     bool same = a->variables_count == b->variables_count;
     for (size_t i = 0; i < a->variables_count && same; i++)
-        same = strcmp(a->variables[i].name, b->variables[i].name) == 0 &&
-               strcmp(a->variables[i].value, b->variables[i].value) == 0;
+        same = string_equal(a->variables[i].name, b->variables[i].name) &&
+               string_equal(a->variables[i].value, b->variables[i].value);
     return same;
 }
 
@@ -90,7 +90,7 @@ static void mark_aliases(struct device_kind *kind)
 static const struct device_gpu *gpu_at(const struct device_table *table, const char *path)
 {
     for (size_t i = 0; i < table->gpus_count; i++)
-        if (table->gpus[i].is_present && strcmp(table->gpus[i].node.path, path) == 0)
+        if (table->gpus[i].is_present && string_equal(table->gpus[i].node.path, path))
             return &table->gpus[i];
     return NULL;
 }
@@ -111,7 +111,7 @@ static const char *check_gpu(struct device_table *table, const struct device *de
         if (gpu->problem != NULL)
             return gpu->problem;
         if ((string_has_prefix(device->name, "GPU-") && gpu->uuid[0] != '\0' &&
-             strcmp(gpu->uuid, device->name) != 0) ||
+             !string_equal(gpu->uuid, device->name)) ||
             (gpu->has_mig && !device_is_mig_slice(device)))
             return device_format(table, "%s is outdated; generate it again", file);
     }
@@ -156,7 +156,7 @@ static int add_devices(struct device_table *table, const char *root, const char 
         struct device *device = device_add(table, kind, name);
         const char *own_problem = load_edits(table, &device->edits, root, file, item);
         device->common = common;
-        device->is_alias = strcmp(name, "all") == 0;
+        device->is_alias = string_equal(name, "all");
         device->problem = common_problem != NULL ? common_problem
                           : own_problem != NULL  ? own_problem
                                                  : check_gpu(table, device, file);
@@ -185,7 +185,7 @@ static int is_spec(const struct dirent *entry)
 {
     const char *end = strrchr(entry->d_name, '.');
     return entry->d_name[0] != '.' && end != NULL &&
-           (strcmp(end, ".json") == 0 || strcmp(end, ".yaml") == 0 || strcmp(end, ".yml") == 0);
+           (string_equal(end, ".json") || string_equal(end, ".yaml") || string_equal(end, ".yml"));
 }
 
 void device_find_cdi(struct device_table *table, const char *root)

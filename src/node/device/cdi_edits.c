@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -78,7 +77,7 @@ static int read_mount(const struct cdi_reader *reader, const json_t *json)
     if (realpath(path, found) == NULL)
         return error_set(reader->error, ERROR_INVALID, "%s does not exist", path);
     JSON_ARRAY_FOREACH (option, field_at(json, "options"))
-        file.writable = file.writable && strcmp(json_text(option), "ro") != 0;
+        file.writable = file.writable && !string_equal(json_text(option), "ro");
     device_edits_file(reader->arena, reader->edits, file);
     return 0;
 }
@@ -105,7 +104,7 @@ static int read_hook(const struct cdi_reader *reader, const json_t *json)
         .args = args,
         .timeout_ms = saturate_u32(number_of(field_at(json, "timeout"), 0) * UINT64_C(1000))};
     while (hook.stage < RUNTIME_HOOK_STAGES_COUNT &&
-           strcmp(runtime_hook_stage_name(hook.stage), name) != 0)
+           !string_equal(runtime_hook_stage_name(hook.stage), name))
         hook.stage++;
     if (hook.stage == RUNTIME_HOOK_STAGES_COUNT || !podrules_is_path(hook.path))
         return error_set(reader->error, ERROR_INVALID, "invalid hook \"%s\" with path \"%s\"", name,

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "base/architecture.h"
+#include "base/text.h"
 #include "internal.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -40,7 +41,7 @@ static struct runtime_env copy_variable(struct arena *arena, struct runtime_env 
 void device_edits_node(struct arena *arena, struct device_edits *edits, struct runtime_device node)
 {
     size_t at = 0;
-    while (at < edits->nodes_count && strcmp(edits->nodes[at].path, node.path) != 0)
+    while (at < edits->nodes_count && !string_equal(edits->nodes[at].path, node.path))
         at++;
     node.path = device_copy_string(arena, node.path);
     EDITS_PUT(arena, edits, nodes, at, node);
@@ -49,7 +50,7 @@ void device_edits_node(struct arena *arena, struct device_edits *edits, struct r
 void device_edits_file(struct arena *arena, struct device_edits *edits, struct runtime_file file)
 {
     size_t at = 0;
-    while (at < edits->files_count && strcmp(edits->files[at].target, file.target) != 0)
+    while (at < edits->files_count && !string_equal(edits->files[at].target, file.target))
         at++;
     file.source = device_copy_string(arena, file.source);
     file.target = device_copy_string(arena, file.target);
@@ -60,7 +61,7 @@ void device_edits_variable(struct arena *arena, struct device_edits *edits,
                            struct runtime_env variable)
 {
     size_t at = 0;
-    while (at < edits->variables_count && strcmp(edits->variables[at].name, variable.name) != 0)
+    while (at < edits->variables_count && !string_equal(edits->variables[at].name, variable.name))
         at++;
     EDITS_PUT(arena, edits, variables, at, copy_variable(arena, variable));
 }

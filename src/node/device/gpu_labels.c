@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/validation/node.h"
 
 #define LABEL_VALUE_CHARS_MAX 63
@@ -32,8 +33,8 @@ json_t *device_gpu_labels(const struct device_table *table, bool is_shared, cons
     int64_t memory_bytes = 0;
     for (size_t i = 0; i < table->gpus_count; i++) {
         const struct device_gpu *gpu = &table->gpus[i];
-        if (!gpu->is_present || strcmp(gpu->model, "Unknown") == 0 ||
-            (model != NULL && strcmp(gpu->model, model) != 0))
+        if (!gpu->is_present || string_equal(gpu->model, "Unknown") ||
+            (model != NULL && !string_equal(gpu->model, model)))
             continue;
         model = gpu->model;
         count++;

@@ -11,7 +11,6 @@
 
 #include "base/architecture.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "internal.h"
 

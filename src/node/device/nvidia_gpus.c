@@ -44,7 +44,7 @@ uint32_t nvidia_major_of(const char *root, const char *name)
     read_host_file(root, "/proc", "devices", "", text);
     for (char *line = strtok_r(text, "\n", &rest);
          line != NULL && !string_has_prefix(line, "Block"); line = strtok_r(NULL, "\n", &rest))
-        if (sscanf(line, "%" SCNu32 " %63s", &major, found) == 2 && strcmp(found, name) == 0)
+        if (sscanf(line, "%" SCNu32 " %63s", &major, found) == 2 && string_equal(found, name))
             return major;
     return 0;
 }
@@ -68,7 +68,7 @@ static void add_gpu(struct device_table *table, const char *bus, struct device_g
     TEXT_FORMAT(gpu.bus, "%.31s", bus);
     gpu.utilization_percent = gpu.memory_used_bytes = gpu.memory_total_bytes = -1;
     for (size_t i = 0; i < table->gpus_count; i++)
-        if (strcmp(table->gpus[i].bus, gpu.bus) == 0)
+        if (string_equal(table->gpus[i].bus, gpu.bus))
             return;
     if (table->gpus_count < DEVICE_ITEMS_MAX)
         DEVICE_APPEND(&table->arena, table->gpus, table->gpus_count, gpu);
@@ -96,7 +96,7 @@ static void add_managed(struct device_table *table, const char *root, const char
     if (!string_has_prefix(gpu.uuid, "GPU-") || strchr(gpu.uuid, '?') != NULL)
         gpu.uuid[0] = '\0';
     gpu.node.path = device_format(table, "/dev/nvidia%" PRIu32, gpu.node.minor);
-    if (gpu.is_present && strcmp(excluded, "Yes") != 0)
+    if (gpu.is_present && !string_equal(excluded, "Yes"))
         add_gpu(table, bus, gpu);
 }
 
@@ -160,7 +160,7 @@ static void parse_smi_line(const char *line, struct device_gpu *gpu)
     gpu->utilization_percent = parse_column(columns[0], 1);
     gpu->memory_used_bytes = parse_column(columns[1], 1 << 20);
     gpu->memory_total_bytes = parse_column(columns[2], 1 << 20);
-    gpu->has_mig = strcmp(columns[3], "Enabled") == 0;
+    gpu->has_mig = string_equal(columns[3], "Enabled");
 }
 
 /* A static program cannot load NVML, so this runs nvidia-smi. A GPU that it does not mention keeps
@@ -201,7 +201,7 @@ static void remember_gpu(struct device_table *table, const struct device_gpu *ea
 {
     for (struct device_gpu *gpu = table->gpus; gpu != NULL && gpu < table->gpus + table->gpus_count;
          gpu++)
-        if (gpu->is_present && earlier->is_present && strcmp(gpu->bus, earlier->bus) == 0) {
+        if (gpu->is_present && earlier->is_present && string_equal(gpu->bus, earlier->bus)) {
             gpu->problem = earlier->problem; /* NULL or `has_failed`. */
             gpu->has_mig = earlier->has_mig;
         }

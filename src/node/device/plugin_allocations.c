@@ -1,9 +1,9 @@
 /* Asks device plugins to prepare the devices of containers that are about to start. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "internal.h"
 #include "model/encoding/protobuf.h"
 #include "plugin_messages.h"
@@ -116,8 +116,8 @@ static struct plugin_allocation *find_allocation(struct device_plugins *plugins,
 {
     struct plugin_allocation *found;
     LIST_FOREACH (found, &plugins->allocations, in_plugins)
-        if (strcmp(found->pod_id, pod_id) == 0 && found->container_index == container_index &&
-            strcmp(found->resource, resource) == 0)
+        if (string_equal(found->pod_id, pod_id) && found->container_index == container_index &&
+            string_equal(found->resource, resource))
             break;
     if (found == NULL || found->error.code == ERROR_NONE ||
         uv_now(plugins->loop) - found->ended_ms < ALLOCATION_RETRY_MS)
@@ -134,7 +134,7 @@ static struct plugin_allocation *current_allocation(struct device_plugins *plugi
         find_allocation(plugins, request->pod_id, request->container_index, request->kind->name);
     bool is_current = found != NULL && found->holder.names_count == request->count;
     for (size_t i = 0; i < request->count && is_current; i++)
-        is_current = strcmp(found->holder.names[i], request->shares[i].name) == 0;
+        is_current = string_equal(found->holder.names[i], request->shares[i].name);
     if (found != NULL && !is_current)
         free_allocation(found);
     return is_current ? found : NULL;
@@ -231,7 +231,7 @@ void device_plugins_each_reservation(const struct device_plugins *plugins, const
     if (plugins == NULL)
         return;
     LIST_FOREACH (allocation, &plugins->allocations, in_plugins)
-        if (strcmp(allocation->pod_id, pod_id) != 0)
+        if (!string_equal(allocation->pod_id, pod_id))
             visit(user, allocation->holder);
 }
 
@@ -241,7 +241,7 @@ void device_plugins_release(struct device_plugins *plugins, const char *pod_id)
     while (next != NULL) {
         struct plugin_allocation *allocation = next;
         next = LIST_NEXT(allocation, in_plugins);
-        if (strcmp(allocation->pod_id, pod_id) == 0)
+        if (string_equal(allocation->pod_id, pod_id))
             free_allocation(allocation);
     }
 }

@@ -3,10 +3,10 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "internal.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"
@@ -79,7 +79,7 @@ int plugin_read_registration(struct bytes message, struct arena *arena,
     if (read_fields(message, 3, arena, &fields, error) < 0)
         return -1;
     const char *endpoint = fields.strings[1], *resource = fields.strings[2];
-    if (strcmp(fields.strings[0], API_VERSION) != 0)
+    if (!string_equal(fields.strings[0], API_VERSION))
         return error_set(error, ERROR_INVALID, "only the API version " API_VERSION " is supported");
     if (!is_printable_word(endpoint, NAME_MAX) || strchr(endpoint, '/') != NULL)
         return error_set(error, ERROR_INVALID, "the endpoint must be a file name");
@@ -111,7 +111,7 @@ int plugin_read_devices(struct bytes message, struct arena *arena, struct device
         struct device device = {.name = fields.strings[0], .listed_name = fields.strings[0]};
         if (!is_printable_word(device.name, DEVICE_ID_CHARS_MAX))
             return error_set(error, ERROR_INVALID, "a device has an invalid ID");
-        if (strcmp(fields.strings[1], "Healthy") != 0)
+        if (!string_equal(fields.strings[1], "Healthy"))
             device.problem = "the device plugin reports a fault; see its log";
         if (device_find(kind, device.name) == NULL)
             DEVICE_APPEND(arena, kind->items, kind->count, device);

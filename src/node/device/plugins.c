@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -51,7 +50,7 @@ static struct plugin *plugin_for(struct device_plugins *plugins, const char *res
 {
     struct plugin *unused = NULL;
     for (struct plugin *at = plugins->entries; at < plugins->entries + DEVICE_KINDS_MAX; at++) {
-        if (strcmp(at->resource, resource) == 0)
+        if (string_equal(at->resource, resource))
             return at;
         unused = unused == NULL && at->resource[0] == '\0' ? at : unused;
     }
@@ -180,7 +179,7 @@ static int on_register(void *user, const char *method, struct bytes request, str
     struct plugin *plugin = NULL;
     struct arena arena;
     /* It is empty. */
-    if (strcmp(method, "/v1beta1.Registration/Register") != 0)
+    if (!string_equal(method, "/v1beta1.Registration/Register"))
         return error_set(error, ERROR_UNSUPPORTED, "unknown method");
     arena_init(&arena, SIZE_MAX);
     if (plugin_read_registration(request, &arena, &registration, error) == 0 &&
@@ -226,7 +225,7 @@ static const struct device *find_by_uuid(const struct device_table *table, const
     if (kind == NULL || named != NULL)
         return named;
     for (size_t i = 0; i < table->gpus_count; i++)
-        for (size_t j = 0; j < kind->count && strcmp(table->gpus[i].uuid, uuid) == 0; j++) {
+        for (size_t j = 0; j < kind->count && string_equal(table->gpus[i].uuid, uuid); j++) {
             const struct device *device = &kind->items[j];
             if (!device->is_alias && !device_is_mig_slice(device) &&
                 device_nodes_contain(device->edits.nodes, device->edits.nodes_count,

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
+#include "base/text.h"
 
 #define SHARE_SEPARATOR "::"
 

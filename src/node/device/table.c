@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "internal.h"
 
 const char *device_format(struct device_table *table, const char *format, ...)
@@ -18,7 +19,7 @@ struct device_kind *device_kind_add(struct device_table *table, const char *name
                                     enum device_source source)
 {
     for (size_t i = 0; i < table->kinds_count; i++)
-        if (table->kinds[i].source == source && strcmp(table->kinds[i].name, name) == 0)
+        if (table->kinds[i].source == source && string_equal(table->kinds[i].name, name))
             return &table->kinds[i];
     if (table->kinds_count == DEVICE_KINDS_MAX)
         return NULL;
@@ -30,7 +31,7 @@ struct device_kind *device_kind_add(struct device_table *table, const char *name
 const struct device *device_find(const struct device_kind *kind, const char *name)
 {
     for (size_t i = 0; i < kind->count; i++)
-        if (strcmp(kind->items[i].name, name) == 0)
+        if (string_equal(kind->items[i].name, name))
             return &kind->items[i];
     return NULL;
 }
@@ -64,7 +65,7 @@ const struct device_kind *device_table_get(const struct device_table *table, con
     const struct device_kind *found = NULL;
     for (const struct device_kind *kind = table->kinds; kind < table->kinds + table->kinds_count;
          kind++)
-        if (strcmp(kind->name, name) == 0 && (found == NULL || kind->source > found->source))
+        if (string_equal(kind->name, name) && (found == NULL || kind->source > found->source))
             found = kind;
     return found;
 }
@@ -76,7 +77,7 @@ static size_t count_affected(const struct device_kind *kind, size_t from, size_t
     size_t count = 0;
     for (size_t i = from; i < to; i++)
         count += !kind->items[i].is_alias && kind->items[i].problem != NULL &&
-                 strcmp(kind->items[i].problem, problem) == 0;
+                 string_equal(kind->items[i].problem, problem);
     return count;
 }
 

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "base/text.h"
 
 /* ---- Paths */
 
@@ -27,7 +28,7 @@ static int find_namesakes(struct match *match, int scratch_fd, struct error *err
             continue;
         uint32_t found = scratch_table_get(&names, name_key(parent, index_name(new, i, name)));
         if (found != 0 && old->nodes[found].parent == parent &&
-            strcmp(index_name(old, found, other), name) == 0 &&
+            string_equal(index_name(old, found, other), name) &&
             S_ISDIR(old->nodes[found].type) == S_ISDIR(new->nodes[i].type)) {
             match->of_new[i].namesake = found;
             match->of_old[found].namesake = i;

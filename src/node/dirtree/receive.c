@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "open.h"
 #include "os/file.h"
 #include "os/space.h"
@@ -60,7 +61,7 @@ int space_check_add(struct space_check *check, uint64_t written_bytes, struct er
 
 static bool is_in_directory(const struct receiver *receiver)
 {
-    return strcmp(receiver->name, ".") == 0;
+    return string_equal(receiver->name, ".");
 }
 
 static int take_name(struct receiver *receiver)

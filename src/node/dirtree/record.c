@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "os/file.h"
 
 /* Converts between the host's byte order and little-endian, in either direction. */
@@ -95,7 +95,7 @@ int record_malformed(struct error *error)
 bool record_is_name(const char *name)
 {
     return name[0] != '\0' && strlen(name) <= NAME_MAX && strchr(name, '/') == NULL &&
-           strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+           !string_equal(name, ".") && !string_equal(name, "..");
 }
 
 static int get(struct record_reader *reader, void *data, size_t size_bytes)
@@ -155,5 +155,5 @@ int record_expect(struct record_reader *reader, enum record_type type)
 
 bool record_attribute_is_local(const char *name)
 {
-    return strcmp(name, "security.selinux") == 0 || string_has_prefix(name, "btrfs.");
+    return string_equal(name, "security.selinux") || string_has_prefix(name, "btrfs.");
 }

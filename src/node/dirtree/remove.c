@@ -125,7 +125,7 @@ static int each_entry(struct removal *removal, int fd, remove_entry_fn *remove_e
     const struct dirent *entry = NULL;
     int result = 0;
     while (result == 0 && (entry = readdir(dir)) != NULL) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+        if (string_equal(entry->d_name, ".") || string_equal(entry->d_name, ".."))
             continue;
         if (is_time_up(removal))
             result = 1;

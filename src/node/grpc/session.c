@@ -156,11 +156,11 @@ static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, const uint
 {
     struct grpc_session *session = user;
     struct stream *stream = nghttp2_session_get_stream_user_data(h2, frame->hd.stream_id);
-    if (stream != NULL && strcmp((const char *)name, ":path") == 0)
+    if (stream != NULL && string_equal((const char *)name, ":path"))
         TEXT_COPY(stream->method, value);
-    else if (strcmp((const char *)name, "grpc-status") == 0)
+    else if (string_equal((const char *)name, "grpc-status"))
         TEXT_COPY(session->status, value);
-    else if (strcmp((const char *)name, "grpc-message") == 0)
+    else if (string_equal((const char *)name, "grpc-message"))
         TEXT_COPY(session->message, value);
     return 0;
 }
@@ -204,7 +204,7 @@ static int on_stream_close(nghttp2_session *h2, int32_t id, uint32_t code, void 
     decode_text(session->message);
     if (session->status[0] == '\0')
         end_session(session, "the server ended the call without a gRPC status");
-    else if (strcmp(session->status, "0") != 0)
+    else if (!string_equal(session->status, "0"))
         error_set(&session->result, ERROR_UNAVAILABLE, "gRPC status %s: %s", session->status,
                   session->message);
     return 0;

@@ -28,7 +28,7 @@ static const char *variable(const char *(*environment)(const char *name), const 
  * the subdomains. */
 static bool matches_domain(const char *host, const char *domain)
 {
-    domain += strncmp(domain, "*.", 2) == 0;
+    domain += string_has_prefix(domain, "*.");
     size_t host_bytes = strlen(host), domain_bytes = strlen(domain);
     if (domain_bytes == 0 || host_bytes < domain_bytes)
         return false;
@@ -42,7 +42,7 @@ static bool matches_entry(const struct http_url *url, const struct address *ip, 
     struct error ignored = ERROR_INIT;
     struct cidr range;
     struct address listed;
-    if (strcmp(entry, "*") == 0)
+    if (string_equal(entry, "*"))
         return true;
     if (strchr(entry, '/') != NULL)
         return ip != NULL && cidr_parse(entry, &range, &ignored) == 0 &&
@@ -63,7 +63,7 @@ static bool is_exempt(const struct http_url *url, const char *list)
     const struct address *ip =
         address_parse(url->host, url->port, &address, &ignored) == 0 ? &address : NULL;
     if (ip != NULL ? address_scope_of(ip) == ADDRESS_SCOPE_LOOPBACK
-                   : strcmp(url->host, "localhost") == 0)
+                   : string_equal(url->host, "localhost"))
         return true;
     while (*(list += strspn(list, SEPARATORS)) != '\0') {
         char entry[HTTP_AUTHORITY_BYTES_MAX];

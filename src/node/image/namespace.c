@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "image/digest.h"
 
 const char *image_namespace_name(const char *namespace_name, const char *manifest_digest,

@@ -31,7 +31,7 @@ static bool is_hex64(const char *text)
 
 bool image_digest_is_valid(const char *text)
 {
-    return strncmp(text, "sha256:", 7) == 0 && is_hex64(text + 7);
+    return string_has_prefix(text, "sha256:") && is_hex64(text + 7);
 }
 
 /* path-component := [a-z0-9]+ (separator [a-z0-9]+)*; separator := "." | "_" | "__" | "-"+ */
@@ -153,11 +153,11 @@ static int name_normalize(const char *name, const char *whole, char *ret_name, s
         domain[domain_bytes] = '\0';
         path = slash + 1;
     }
-    if (strcmp(domain, "index.docker.io") == 0)
+    if (string_equal(domain, "index.docker.io"))
         TEXT_COPY(domain, DOMAIN_DEFAULT);
     if (path_check(path, whole, error) < 0)
         return -1;
-    bool official = strcmp(domain, DOMAIN_DEFAULT) == 0 && strchr(path, '/') == NULL;
+    bool official = string_equal(domain, DOMAIN_DEFAULT) && strchr(path, '/') == NULL;
     char normal[IMAGE_NAME_BYTES_MAX * 2];
     int size =
         snprintf(normal, sizeof(normal), "%s/%s%s", domain, official ? "library/" : "", path);
@@ -174,7 +174,7 @@ static int digest_check(const char *digest, const char *whole, struct error *err
     char quoted[QUOTED_BYTES_MAX];
     if (image_digest_is_valid(digest))
         return 0;
-    if (strncmp(digest, "sha256:", 7) != 0)
+    if (!string_has_prefix(digest, "sha256:"))
         return error_set(error, ERROR_INVALID,
                          "image reference \"%s\": only sha256 digests are supported",
                          text_quote(whole, quoted));
@@ -201,7 +201,7 @@ int image_reference_parse(const char *text, struct image_reference *ret_referenc
         *ret_reference = reference;
         return 0;
     }
-    if (strncmp(text, "sha256:", 7) == 0)
+    if (string_has_prefix(text, "sha256:"))
         return digest_check(text, text, error);
     memcpy(rest, text, text_bytes + 1);
     char *at = strchr(rest, '@');

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/compare.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 void image_strings_add(struct image_strings *strings, const char *text)
 {
@@ -28,7 +29,7 @@ void image_strings_fini(struct image_strings *strings)
 bool image_strings_contain(const struct image_strings *strings, const char *text)
 {
     for (size_t i = 0; i < strings->count; i++)
-        if (strcmp(strings->items[i], text) == 0)
+        if (string_equal(strings->items[i], text))
             return true;
     return false;
 }
@@ -42,7 +43,7 @@ void image_strings_sort(struct image_strings *strings)
 bool image_strings_drop(struct image_strings *strings, const char *text)
 {
     for (size_t i = 0; i < strings->count; i++) {
-        if (strcmp(strings->items[i], text) != 0)
+        if (!string_equal(strings->items[i], text))
             continue;
         mem_free(strings->items[i]);
         memmove(&strings->items[i], &strings->items[i + 1],

@@ -153,7 +153,7 @@ struct source_key {
 /* Loads the key of the packet's frontend in `chain` into registers 0 to 2. */
 static void load_frontend(struct nft *nft, const char *chain)
 {
-    if (strcmp(chain, "virtual") == 0)
+    if (string_equal(chain, "virtual"))
         nft_load_address(nft, NFT_DESTINATION, 0);
     else
         nft_load_value(nft, &(uint32_t){0}, sizeof(uint32_t), 0);
@@ -188,7 +188,7 @@ void podnet_check_source(const struct podnet *podnet, struct nft *nft, const cha
     char name[NFT_CHAIN_NAME_BYTES];
     TEXT_FORMAT(name, "%s-sources", chain);
     nft_chain(nft, &(struct nft_chain){.name = name});
-    if (podnet->virtual_bits != 0 && strcmp(chain, "virtual") == 0)
+    if (podnet->virtual_bits != 0 && string_equal(chain, "virtual"))
         accept_cluster(podnet, nft, name);
     for (uint32_t bits = 33; bits-- > 0;) {
         nft_rule_begin(nft, name);

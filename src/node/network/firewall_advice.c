@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "nft.h"
 #include "os/file.h"
 #include "podnet_internal.h"
@@ -38,12 +39,12 @@ static int survey_chain(struct nl_msg *message, void *context)
         nlmsg_parse(nlmsg_hdr(message), sizeof(*header), fields, NFTA_CHAIN_MAX, NULL) < 0 ||
         !copy_chain_name(fields[NFTA_CHAIN_TABLE], chain.table) ||
         !copy_chain_name(fields[NFTA_CHAIN_NAME], chain.name) ||
-        strncmp(chain.table, "shoal", strlen("shoal")) == 0)
+        string_has_prefix(chain.table, "shoal"))
         return NL_OK;
     /* The number of rules in the chain, and of jumps to it. A disabled ufw leaves empty chains. */
     const uint32_t uses_count = number_or(fields[NFTA_CHAIN_USE], 1);
-    survey->has_ufw |= strcmp(chain.name, "ufw-user-input") == 0 && uses_count > 0;
-    survey->has_docker |= strcmp(chain.name, "DOCKER-USER") == 0;
+    survey->has_ufw |= string_equal(chain.name, "ufw-user-input") && uses_count > 0;
+    survey->has_docker |= string_equal(chain.name, "DOCKER-USER");
     const struct nlattr *hook = fields[NFTA_CHAIN_HOOK];
     if (hook == NULL || fields[NFTA_CHAIN_TYPE] == NULL ||
         nla_strcmp(fields[NFTA_CHAIN_TYPE], "filter") != 0 ||
@@ -104,17 +105,17 @@ static const struct advised_rule {
 static bool belongs_to_iptables(const struct firewall_chain *chain)
 {
     return chain->family == NULL ||
-           (strcmp(chain->family, "ip") == 0 &&
-            (strcmp(chain->table, "filter") == 0 || strcmp(chain->table, "mangle") == 0 ||
-             strcmp(chain->table, "security") == 0) &&
-            strcmp(chain->name, chain->is_forward ? "FORWARD" : "INPUT") == 0);
+           (string_equal(chain->family, "ip") &&
+            (string_equal(chain->table, "filter") || string_equal(chain->table, "mangle") ||
+             string_equal(chain->table, "security")) &&
+            string_equal(chain->name, chain->is_forward ? "FORWARD" : "INPUT"));
 }
 
 /* ufw and firewalld would remove other rules at their next reload. */
 static bool is_configured_by_install(const struct firewall_survey *survey,
                                      const struct firewall_chain *chain)
 {
-    return strcmp(chain->table, "firewalld") == 0 ||
+    return string_equal(chain->table, "firewalld") ||
            (survey->has_ufw && chain->family != NULL && belongs_to_iptables(chain));
 }
 
@@ -122,7 +123,7 @@ static void advise_rule(const struct firewall_survey *survey, const struct firew
                         const struct advised_rule *rule, struct buf *line)
 {
     const char *separator = line->size_bytes > 0 ? "; " : "";
-    const bool is_filter = strcmp(chain->table, "filter") == 0;
+    const bool is_filter = string_equal(chain->table, "filter");
     /* Restrictions in DOCKER-USER must still apply first. */
     const char *action = rule->matches_docker && survey->has_docker ? "-A" : "-I";
     if (belongs_to_iptables(chain))

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "podnet_internal.h"
 
 #define LABEL_SUFFIX ":f"
@@ -26,7 +27,7 @@ static void label_of(const struct podnet *podnet, char label[static IFNAMSIZ])
 bool podnet_is_floating_label(const char *name)
 {
     const char *suffix = strchr(name, ':');
-    return suffix != NULL && strcmp(suffix, LABEL_SUFFIX) == 0;
+    return suffix != NULL && string_equal(suffix, LABEL_SUFFIX);
 }
 
 static uint32_t ipv4_of(const struct sockaddr *address)
@@ -149,7 +150,7 @@ static struct podnet_address read_address(struct rtnl_addr *address, struct nl_c
         .ip = ip_of(rtnl_addr_get_local(address)),
         .prefix_bits = 32,
         .index = rtnl_addr_get_ifindex(address),
-        .is_floating = label != NULL && strcmp(label, floating_label) == 0,
+        .is_floating = label != NULL && string_equal(label, floating_label),
     };
     struct rtnl_link *link = rtnl_link_get(links, result.index);
     if (link != NULL && read_mac(link, result.mac) &&

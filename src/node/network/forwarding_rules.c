@@ -22,6 +22,7 @@
 #include <netlink/route/link.h>
 #include <netlink/route/route.h>
 
+#include "base/text.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -33,7 +34,7 @@
 
 static bool has_type(struct rtnl_link *link, const char *type)
 {
-    return rtnl_link_get_type(link) != NULL && strcmp(rtnl_link_get_type(link), type) == 0;
+    return rtnl_link_get_type(link) != NULL && string_equal(rtnl_link_get_type(link), type);
 }
 
 /* Returns the interface of the default route, or 0. */
@@ -137,7 +138,7 @@ bool podnet_is_forwarding_table(const struct podnet *podnet, const char *table)
 {
     char name[TABLE_NAME_BYTES];
     name_forwarding_table(podnet, name);
-    return strcmp(name, table) == 0;
+    return string_equal(name, table);
 }
 
 /* Replaces the table, or only removes it if `bridges` is NULL. */

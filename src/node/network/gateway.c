@@ -7,6 +7,7 @@
 #include <netlink/route/link/bridge.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "podnet_internal.h"
 
 static int create(struct podnet *podnet, struct error *error)
@@ -27,7 +28,7 @@ static int check_type(struct podnet *podnet, struct error *error)
     if (code < 0)
         return podnet_nl_error(error, code, "bridge %s", podnet->name);
     const char *type = rtnl_link_get_type(link);
-    bool is_bridge = type != NULL && strcmp(type, "bridge") == 0;
+    bool is_bridge = type != NULL && string_equal(type, "bridge");
     rtnl_link_put(link);
     return is_bridge ? 0
                      : error_set(error, ERROR_EXISTS,

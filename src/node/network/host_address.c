@@ -6,16 +6,17 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "os/sockaddr.h"
 
 static bool is_external_interface(const struct ifaddrs *entry)
 {
     static const char *const internal[] = {"shoal", "wgshoal", "docker", "virbr", "podman"};
     for (size_t i = 0; i < ARRAY_LENGTH(internal); i++)
-        if (strncmp(entry->ifa_name, internal[i], strlen(internal[i])) == 0)
+        if (string_has_prefix(entry->ifa_name, internal[i]))
             return false;
     /* Docker names the bridge of a network after the first 12 digits of its ID. */
-    if (strncmp(entry->ifa_name, "br-", 3) == 0 && strlen(entry->ifa_name) == 15)
+    if (string_has_prefix(entry->ifa_name, "br-") && strlen(entry->ifa_name) == 15)
         return false;
     return (entry->ifa_flags & (IFF_RUNNING | IFF_LOOPBACK)) == IFF_RUNNING;
 }
@@ -40,8 +41,8 @@ int podnet_find_host_address(const char *interface, struct address *ret_address,
     if (getifaddrs(&all) < 0)
         return error_set_errno(error, errno, "cannot list the host's addresses");
     for (const struct ifaddrs *at = all; at != NULL && !has_ipv4; at = at->ifa_next) {
-        if (at->ifa_addr == NULL ||
-            !(interface != NULL ? strcmp(at->ifa_name, interface) == 0 : is_external_interface(at)))
+        if (at->ifa_addr == NULL || !(interface != NULL ? string_equal(at->ifa_name, interface)
+                                                        : is_external_interface(at)))
             continue;
         const struct address address = sockaddr_to_address(at->ifa_addr);
         if (!address_is_set(&address) || is_link_local(&address))

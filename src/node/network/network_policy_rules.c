@@ -59,7 +59,7 @@ bool podnet_is_policy_table(const struct podnet *podnet, const char *table)
 {
     char name[TABLE_NAME_BYTES];
     name_table(podnet, name);
-    return strcmp(name, table) == 0;
+    return string_equal(name, table);
 }
 
 /* ---- Sets */

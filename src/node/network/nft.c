@@ -12,6 +12,7 @@
 #include <netlink/netlink.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "nft_internal.h"
 
 /* Maximum size of one message. A rule with a dozen expressions needs about half. */
@@ -203,7 +204,7 @@ void nft_set(struct nft *nft, const struct nft_set *set)
 static void open_elements(struct nft *nft, int type, int flags, const char *set)
 {
     if (nft->elements != NULL && nft->elements_type == type &&
-        strcmp(nft->elements_set, set) == 0 &&
+        string_equal(nft->elements_set, set) &&
         nlmsg_hdr(nft->message)->nlmsg_len + ELEMENT_BYTES_MAX < MESSAGE_BYTES_MAX)
         return;
     nft_begin(nft, type, flags);

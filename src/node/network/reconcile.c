@@ -17,6 +17,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "podnet_internal.h"
 
@@ -125,7 +126,7 @@ static struct podnet_attached *attached_at(struct podnet *podnet, size_t index)
 static void mark_link_dirty(struct podnet *podnet, const char *name)
 {
     for (size_t i = 0; attached_at(podnet, i) != NULL; i++)
-        attached_at(podnet, i)->dirty |= strcmp(attached_at(podnet, i)->link, name) == 0;
+        attached_at(podnet, i)->dirty |= string_equal(attached_at(podnet, i)->link, name);
 }
 
 static void mark_all_dirty(struct podnet *podnet)
@@ -226,7 +227,7 @@ static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
     if (table == NULL || !is_deletion(header))
         return;
-    podnet->rules_dirty |= strcmp(nla_data(table), podnet->name) == 0;
+    podnet->rules_dirty |= string_equal(nla_data(table), podnet->name);
     podnet->policies_lost |= podnet_is_policy_table(podnet, nla_data(table));
     podnet->frontends_dirty |= podnet_is_frontends_table(podnet, nla_data(table));
     podnet->gateway_dirty |= podnet_is_forwarding_table(podnet, nla_data(table));
@@ -237,7 +238,7 @@ static bool is_new_docker_chain(struct nlmsghdr *header)
     if (header->nlmsg_type != (NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_NEWCHAIN))
         return false;
     const struct nlattr *name = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_CHAIN_NAME);
-    return name != NULL && strncmp(nla_data(name), "DOCKER", strlen("DOCKER")) == 0;
+    return name != NULL && string_has_prefix(nla_data(name), "DOCKER");
 }
 
 static void read_message(struct podnet *podnet, struct nlmsghdr *header,

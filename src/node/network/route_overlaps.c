@@ -185,7 +185,7 @@ bool podnet_find_overlaps(struct podnet *podnet)
         buf_printf(&report.first, " (and %zu more)", report.count - 1);
     TEXT_COPY(text, buf_text(&report.first));
     buf_fini(&report.first);
-    bool changed = strcmp(text, podnet->overlap) != 0;
+    bool changed = !string_equal(text, podnet->overlap);
     memcpy(podnet->overlap, text, strlen(text) + 1);
     return changed;
 }

@@ -42,6 +42,7 @@
 #include <linux/netfilter_ipv4.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "network/holding.h"
 #include "nft.h"
 #include "podnet_internal.h"
@@ -136,9 +137,9 @@ uint32_t podnet_buckets_for(size_t backends_count)
 /* Begins a rule and loads the key of the packet's frontend into registers 0 to 2. */
 static void begin_frontend_rule(struct nft *nft, const char *chain)
 {
-    const uint32_t any = htonl(strcmp(chain, "inside") == 0 ? INSIDE_KEY : HOST_KEY);
+    const uint32_t any = htonl(string_equal(chain, "inside") ? INSIDE_KEY : HOST_KEY);
     nft_rule_begin(nft, chain);
-    if (strcmp(chain, "virtual") != 0)
+    if (!string_equal(chain, "virtual"))
         nft_load_value(nft, &any, sizeof(any), 0);
     else
         nft_load_address(nft, NFT_DESTINATION, 0);
@@ -502,7 +503,7 @@ bool podnet_is_frontends_table(const struct podnet *podnet, const char *table)
 {
     char name[FRONTENDS_NAME_BYTES];
     podnet_name_frontends(podnet, name);
-    return strcmp(name, table) == 0;
+    return string_equal(name, table);
 }
 
 void podnet_set_hold_queue(struct podnet *podnet, uint16_t number)

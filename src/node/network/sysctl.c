@@ -72,7 +72,7 @@ int podnet_note_settings(struct podnet *podnet, struct error *error)
         const char *alias = rtnl_link_get_ifalias(link), *old = alias != NULL ? alias : "";
         buf_auto_t note = BUF_INIT;
         merge_note(podnet, old, &note);
-        if (strcmp(old, buf_text(&note)) != 0) {
+        if (!string_equal(old, buf_text(&note))) {
             rtnl_link_set_ifalias(noted, buf_text(&note));
             code = rtnl_link_change(podnet->socket, link, noted, 0);
         }
@@ -175,7 +175,7 @@ int podnet_restrict_link(const char *link, struct error *error)
         if (podnet_sysctl(settings[i].family, link, settings[i].name, settings[i].value, error) ==
             0)
             continue;
-        if (strcmp(settings[i].family, "ipv6") != 0 || error->errnum != ENOENT)
+        if (!string_equal(settings[i].family, "ipv6") || error->errnum != ENOENT)
             return -1; /* Only a missing IPv6 setting is tolerated. */
     }
     return 0;

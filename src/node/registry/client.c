@@ -75,7 +75,7 @@ static int check_cached(struct endpoint *endpoint, struct manifest_request *requ
     if (endpoint_url(endpoint, request->path, &url, error) == 0 &&
         endpoint_send(endpoint, &head, &exchange, error) == 0) {
         const char *digest = http_header(exchange, "Docker-Content-Digest", 0);
-        request->is_unchanged = digest != NULL && strcmp(digest, request->cached) == 0;
+        request->is_unchanged = digest != NULL && string_equal(digest, request->cached);
         http_end(exchange);
     } else if (status == 0 || status == 429) {
         return -1;

@@ -65,7 +65,7 @@ static int check(const json_t *object, const char *pattern, struct error *error)
             size_t pattern_bytes = strlen(pattern);
             const char *last = rules[i].path + pattern_bytes;
             if (strncmp(rules[i].path, pattern, pattern_bytes) == 0 && strchr(last, '.') == NULL &&
-                (strcmp(last, "*") == 0 || strcmp(last, key) == 0))
+                (string_equal(last, "*") || string_equal(last, key)))
                 found = &rules[i];
         }
         if (found == NULL)
@@ -148,7 +148,7 @@ static bool is_localhost(const char *host)
 {
     size_t size_bytes = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":");
     return (size_bytes == 9 && memcmp(host, "localhost", 9) == 0) ||
-           (size_bytes == 5 && memcmp(host, "[::1]", 5) == 0) || strncmp(host, "127.", 4) == 0;
+           (size_bytes == 5 && memcmp(host, "[::1]", 5) == 0) || string_has_prefix(host, "127.");
 }
 
 static int add_endpoint(const char *address, struct http_url *endpoints, size_t *count,
@@ -196,7 +196,7 @@ int config_endpoints(const struct config *config, const char *host,
     bool named = false;
     for (size_t i = 0; i < count; i++) {
         char authority[HTTP_AUTHORITY_BYTES_MAX];
-        named = named || strcmp(http_url_authority(&endpoints[i], authority), host) == 0;
+        named = named || string_equal(http_url_authority(&endpoints[i], authority), host);
     }
     if (!named &&
         add_endpoint(registry_is_hub(host) ? HUB_ADDRESS : own, endpoints, &count, error) < 0)
@@ -213,7 +213,7 @@ int config_push_endpoint(const struct config *config, const char *host, struct h
     MEM_AUTO struct http_url *urls = MEM_NEW_ARRAY(struct http_url, CONFIG_ENDPOINTS_MAX);
     size_t count = 0, listed_count = 0, own = 0;
     int result = config_endpoints(config, host, urls, &count, &listed_count, error);
-    while (own + 1 < count && strcmp(http_url_authority(&urls[own], authority), host) != 0)
+    while (own + 1 < count && !string_equal(http_url_authority(&urls[own], authority), host))
         own++;
     if (result == 0) {
         *ret_url = urls[own];

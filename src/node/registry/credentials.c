@@ -4,9 +4,9 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http1/url.h"
 
 bool registry_is_hub(const char *host)

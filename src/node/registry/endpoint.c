@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define REDIRECTS_MAX 5 /* Two are common: registry -> regional host -> object store. */
 /* Maximum authorization attempts per request. A second one is needed if the token has just
@@ -234,8 +235,8 @@ int endpoint_send(struct endpoint *endpoint, const struct endpoint_request *requ
         int status = http_status(exchange);
         if (request->ret_status != NULL)
             *request->ret_status = status;
-        if (strcmp(request->method, "GET") == 0 ? status == 200 || status == 206
-                                                : status / 100 == 2) {
+        if (string_equal(request->method, "GET") ? status == 200 || status == 206
+                                                 : status / 100 == 2) {
             *ret_exchange = exchange;
             return 0;
         }

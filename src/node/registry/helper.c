@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "os/program.h"
 
@@ -41,7 +40,7 @@ int helper_add_login(const struct config *config, const char *authority, bool is
                          "docker-credential-%s returned no login for %s (exit status %d)", name,
                          authority, status);
     json_auto_t *hosts =
-        strcmp(user, "<token>") == 0
+        string_equal(user, "<token>")
             ? json_pack("{s:{s:s}}", "helper", "identitytoken", secret)
             : json_pack("{s:{s:s, s:s}}", "helper", "username", user, "password", secret);
     credentials_add(list, hosts, "helper", "");

@@ -55,7 +55,7 @@ static bool has_digest(const struct buf *text, const char *digest)
 {
     char found[IMAGE_DIGEST_BYTES_MAX];
     digest_of(buf_text(text), text->size_bytes, found);
-    return strcmp(found, digest) == 0;
+    return string_equal(found, digest);
 }
 
 static bool read_cached(struct image_store *store, const char *digest, struct buf *text)
@@ -78,7 +78,7 @@ static int manifest(void *context, const struct image_reference *reference, stru
     struct client_query query = {.offset_bytes = 0};
     struct image_known known;
     const bool is_tag = reference->digest[0] == '\0';
-    if (!is_tag && strcmp(reference->digest, registry->unchanged.manifest_digest) == 0 &&
+    if (!is_tag && string_equal(reference->digest, registry->unchanged.manifest_digest) &&
         read_cached(registry->store, reference->digest, text))
         return 0;
     const bool is_cached = is_tag && registry->store != NULL &&

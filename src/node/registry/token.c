@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "challenge.h"
 #include "endpoint.h"
 
@@ -33,7 +34,7 @@ static void append_parameters(const struct endpoint *endpoint, const struct chal
     if (challenge->scope[0] != '\0') {
         percent_escape(out, challenge->scope);
         /* A push begins with a read. A write with a read-only token may get 403, not 401. */
-        if (endpoint->pushes && actions != NULL && strcmp(actions, ":pull") == 0)
+        if (endpoint->pushes && actions != NULL && string_equal(actions, ":pull"))
             percent_escape(out, ",push");
     } else {
         percent_append(out, "repository%3A", endpoint->repository);

@@ -61,7 +61,7 @@ static int collect(void *context, const struct storage_entry *entry, struct erro
         !id_parse(bytes_of_string(slash != NULL ? slash + 1 : entry->name), &file.id))
         return 0;
     const struct path path = path_of(collector->repository, collector->type, &file.id);
-    if (strcmp(path.text + collector->directory_bytes + 1, entry->name) != 0)
+    if (!string_equal(path.text + collector->directory_bytes + 1, entry->name))
         return 0;
     if (files->count == types[collector->type].count_max)
         return error_set(error, ERROR_LIMIT, "the repository has more than %zu files in %s/",

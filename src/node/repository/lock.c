@@ -85,7 +85,7 @@ static void parse_lock(struct bytes json, struct other_lock *lock)
         json_scan_string(fields[HOST], &host)) {
         lock->time_ms = rfc3339_to_ms(time);
         lock->is_exclusive = !bytes_equal_string(fields[EXCLUSIVE], "false");
-        lock->is_abandoned = strcmp(buf_text(&host), host_name().text) == 0 &&
+        lock->is_abandoned = string_equal(buf_text(&host), host_name().text) &&
                              has_exited(fields[TOKEN], fields[PID]);
         TEXT_COPY(lock->host, buf_text(&host));
     }

@@ -3,13 +3,15 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/text.h"
+
 /* systemd-resolved writes "search ." if there is no search domain. c-ares 1.18 then looks up
  * "NAME..", and gives up because that is malformed. An empty domain yields "NAME.". */
 static bool repair_root_domain(struct ares_options *options)
 {
     bool has_changed = false;
     for (int i = 0; i < options->ndomains; i++) {
-        if (strcmp(options->domains[i], ".") == 0) {
+        if (string_equal(options->domains[i], ".")) {
             options->domains[i][0] = '\0';
             has_changed = true;
         }

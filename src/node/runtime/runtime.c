@@ -86,7 +86,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->open_handles++;
     runtime->pongs_count = runtime->pings_count;
     TEXT_COPY(runtime->build, link->own_build);
-    runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
+    runtime->is_shim_outdated = !string_equal(link->build, link->own_build);
     if (runtime->is_shim_outdated)
         report_other_build(runtime);
     ingress_proxy_send_config(runtime);
@@ -206,7 +206,7 @@ static void note_orphan(void *user, const char *pod_id)
     if (runtime_find(job->runtime, pod_id) != NULL)
         return;
     for (size_t i = 0; i < job->count; i++)
-        if (strcmp(job->ids[i], pod_id) == 0)
+        if (string_equal(job->ids[i], pod_id))
             return;
     MEM_GROW(job->ids, job->count, job->capacity);
     memcpy(job->ids[job->count++], pod_id, RUNTIME_POD_ID_CHARS + 1);
@@ -516,7 +516,7 @@ static bool mounts(const struct managed_pod *pod, const char *host_path)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++)
         if (pod->spec.volumes[i].host_path != NULL &&
-            strcmp(pod->spec.volumes[i].host_path, host_path) == 0)
+            string_equal(pod->spec.volumes[i].host_path, host_path))
             return true;
     return false;
 }

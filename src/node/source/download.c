@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/thread.h"
 #include "source_internal.h"

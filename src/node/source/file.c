@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/percent.h"
@@ -79,7 +78,7 @@ static int check_response(const struct source_file *file, const struct http_exch
     source_parse_etag(source_header(exchange, "etag"), etag);
     TEXT_FORMAT(expected, "bytes %s", range != NULL ? range : "0-");
     if (file->checksum[0] == '\0' &&
-        (file->etag[0] != '\0' ? strcmp(etag, file->etag) != 0 : range != NULL))
+        (file->etag[0] != '\0' ? !string_equal(etag, file->etag) : range != NULL))
         return error_set(error, ERROR_CORRUPT, "the file may have changed during the download");
     if (size_of_file(exchange) >= 0 && size_of_file(exchange) != file->size_bytes)
         return fail_with_size(file, error);

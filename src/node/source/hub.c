@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/percent.h"
@@ -54,7 +53,7 @@ static int add_entries(struct source *source, const struct buf *page, struct err
         const bool is_large = json_is_object(json_object_get(entry, "lfs"));
         const char *checksum = field_text(entry, is_large ? "lfs.oid" : "oid");
         struct source_file file = {.size_bytes = field_number(entry, "size", -1)};
-        if (strcmp(field_text(entry, "type"), "directory") == 0)
+        if (string_equal(field_text(entry, "type"), "directory"))
             continue;
         if (checksum[0] == '*')
             return error_set(error, ERROR_DENIED,

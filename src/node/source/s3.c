@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "repository/s3.h"
 #include "source_internal.h"
@@ -90,7 +91,7 @@ int source_list_s3(struct source *source, const char *location, struct error *er
     const char *named = source->lanes[0].region;
     if (list_in_region(source, location, given[0] != '\0' ? given : "us-east-1", error) == 0)
         return 0;
-    if (source->count > 0 || named[0] == '\0' || strcmp(named, source->region) == 0)
+    if (source->count > 0 || named[0] == '\0' || string_equal(named, source->region))
         return -1;
     return list_in_region(source, location, named, error) < 0
                ? error_prefix(error, "region %s", source->region)

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "query_internal.h"
 
@@ -38,7 +39,7 @@ static void parser_signal(struct tcp_parser *parser)
 {
     for (struct tcp_parser *newer = parser;
          !parser->is_killed && (newer = TAILQ_NEXT(newer, link)) != NULL;)
-        newer->rank -= strcmp(newer->namespace_name, parser->namespace_name) == 0;
+        newer->rank -= string_equal(newer->namespace_name, parser->namespace_name);
     (void)kill(parser->process.pid, SIGKILL);
     parser->is_killed = true;
     parser->is_kept = false;
@@ -66,7 +67,7 @@ void tcp_parser_release(struct tcp_parser *parser)
     TAILQ_FOREACH (other, &parser->parsers->all, link)
         if (other != parser && other->is_kept &&
             (++kept_count == KEPT_MAX ||
-             strcmp(other->namespace_name, parser->namespace_name) == 0))
+             string_equal(other->namespace_name, parser->namespace_name)))
             parser->is_kept = false;
     uv_timer_start(&parser->idle_timer, on_idle, parser->is_kept ? KEPT_IDLE_MS : EXTRA_IDLE_MS, 0);
 }
@@ -170,7 +171,7 @@ struct tcp_parser *tcp_parsers_find(struct tcp_parsers *parsers, const char *nam
     size_t pod_count = 0, busy_count = 0, own_count = 0;
     TAILQ_FOREACH (parser, &parsers->all, link) {
         pod_count += parser->pod == pod;
-        if (parser->is_killed || strcmp(parser->namespace_name, namespace_name) != 0)
+        if (parser->is_killed || !string_equal(parser->namespace_name, namespace_name))
             continue;
         own_count++;
         busy_count += parser->user != NULL;

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "query_internal.h"
 #include "tcp/stream.h"
 
@@ -80,7 +81,7 @@ static void release_parser(struct tcp_query *query)
     struct tcp_query *next = TAILQ_FIRST(&query->parsers->waiting);
     tcp_parser_release(query->parser);
     query->parser = NULL;
-    while (next != NULL && strcmp(next->namespace_name, query->namespace_name) != 0)
+    while (next != NULL && !string_equal(next->namespace_name, query->namespace_name))
         next = TAILQ_NEXT(next, link);
     if (next != NULL)
         uv_timer_start(&next->timer, on_timer, 0, QUEUE_MS);

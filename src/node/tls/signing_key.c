@@ -8,6 +8,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "jwt/jwt.h"
 
 #define CURVE "prime256v1"
@@ -35,7 +36,7 @@ static int fail(struct error *error, const char *message)
 static struct jwt_key *read_key(const char *pem, struct error *error)
 {
     struct jwt_key *key = jwt_key_read(pem);
-    if (key != NULL && strcmp(jwt_key_algorithm(key), "ES256") == 0)
+    if (key != NULL && string_equal(jwt_key_algorithm(key), "ES256"))
         return key;
     jwt_key_free(key);
     (void)fail(error, "it is not an ECDSA P-256 key");

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "os/file.h"
 
 /* Fits any token plus surrounding whitespace. */
@@ -56,7 +57,7 @@ static int read_file(const char *path,
                      struct seal_cluster *ret_cluster, struct error *error)
 {
     char text[FILE_BYTES_MAX + 1];
-    bool is_stdin = strcmp(path, "-") == 0;
+    bool is_stdin = string_equal(path, "-");
     int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot read the token file %s", path);
@@ -101,7 +102,7 @@ static bool is_written(const char *path, const char *wanted)
     if (net_key_file_read(path, &there, &ignored) != 0)
         return false;
     seal_key_file_format(&there, text);
-    bool same = strcmp(text, wanted) == 0;
+    bool same = string_equal(text, wanted);
     sodium_memzero(text, sizeof(text));
     seal_cluster_fini(&there);
     return same;

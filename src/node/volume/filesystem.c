@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
@@ -31,7 +30,7 @@ uint64_t volume_fs_of(int dir_fd, const char *path)
     target[chars] = '\0';
     const char *tail = target + chars - LINK_CHARS;
     uint64_t id = strtoull(tail + strlen(LINK_PREFIX), &end, 16);
-    return string_has_prefix(tail, LINK_PREFIX) && strcmp(end, LINK_SUFFIX) == 0 ? id : 0;
+    return string_has_prefix(tail, LINK_PREFIX) && string_equal(end, LINK_SUFFIX) ? id : 0;
 }
 
 /* The target is absolute, because a link is renamed between directories of different depths. */
@@ -250,8 +249,8 @@ int volume_create_data(int volumes_fd, int dir_fd, uint64_t dedicated_bytes)
 static bool remove_temporary(void *context, int root_fd, const char *name)
 {
     int *errnum = context;
-    if (strcmp(name, DATA) != 0 && strcmp(name, FS_SNAPSHOTS) != 0 && strcmp(name, ORIGIN) != 0 &&
-        dirtree_remove(root_fd, name) < 0)
+    if (!string_equal(name, DATA) && !string_equal(name, FS_SNAPSHOTS) &&
+        !string_equal(name, ORIGIN) && dirtree_remove(root_fd, name) < 0)
         *errnum = errno;
     return true;
 }
@@ -277,7 +276,7 @@ static int repair_link(int volumes_fd, int dir_fd, uint64_t id)
     if (format_target(volumes_fd, id, wanted) < 0 ||
         readlinkat(dir_fd, DATA, target, sizeof(target) - 1) < 0)
         return -1;
-    return strcmp(target, wanted) == 0              ? 0
+    return string_equal(target, wanted)             ? 0
            : begin_link(volumes_fd, dir_fd, id) < 0 ? -1
                                                     : finish_link(dir_fd);
 }

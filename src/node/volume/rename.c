@@ -71,7 +71,7 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
     int result = volume_has_data(fd, from)
                      ? volume_note_created(data_dir, to, error)
                      : error_set(error, ERROR_NOT_FOUND, "volume %s not found", from);
-    if (result == 0 && strcmp(from, to) != 0 && (replace(fd, from, to) < 0 || fsync(fd) < 0))
+    if (result == 0 && !string_equal(from, to) && (replace(fd, from, to) < 0 || fsync(fd) < 0))
         result = error_set_errno(error, errno, "cannot rename volume %s to %s", from, to);
     close(fd);
     return result;

@@ -66,7 +66,7 @@ void replica_each(const char *data_dir, replica_visit visit, void *context)
 static int expect_replica(const struct locked_replica *replica, const char *uid,
                           struct error *error)
 {
-    if (replica_exists(replica) && (uid == NULL || strcmp(replica->record.last.uid, uid) == 0))
+    if (replica_exists(replica) && (uid == NULL || string_equal(replica->record.last.uid, uid)))
         return 0;
     return error_set(error, ERROR_NOT_FOUND, "this node has no replica of volume %s",
                      replica->name);
@@ -116,7 +116,7 @@ static int promote(struct locked_replica *replica, const char *uid, uint32_t epo
 {
     const struct replica_record *record = &replica->record;
     if (has_become_volume(replica) && record->epoch_min == epoch &&
-        strcmp(record->last.uid, uid) == 0)
+        string_equal(record->last.uid, uid))
         return volume_note_created(replica->data_dir, replica->name, error);
     if (expect_replica(replica, uid, error) < 0 || replica_settle(replica, error) < 0 ||
         replica_check(replica, error) < 0)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/file.h"
 #include "replica_internal.h"
@@ -27,8 +28,8 @@ static bool is_plausible(const struct replica_update *update, wall_ms_t wall_ms)
 
 static bool is_of_pvc(const struct replica_update *update, const struct volume_delta *delta)
 {
-    return strcmp(delta->pvc, update->options.pvc) == 0 &&
-           strcmp(delta->uid, update->options.uid) == 0;
+    return string_equal(delta->pvc, update->options.pvc) &&
+           string_equal(delta->uid, update->options.uid);
 }
 
 /* ---- Indexing the data */

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "filesystem_internal.h"
 #include "os/file.h"
@@ -41,7 +40,7 @@ void volume_each_entry(int dir_fd, const char *path,
         return;
     }
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
             !visit(context, fd, entry->d_name))
             break;
     closedir(dir);
@@ -177,7 +176,7 @@ bool volume_is_data_path(const char *data_dir, const char *path)
         return false;
     const char *name = path + strlen(data_dir) + strlen("/" VOLUMES "/");
     size_t name_chars = strcspn(name, "/");
-    return name_chars > 0 && name[0] != '.' && strcmp(name + name_chars, "/" DATA) == 0;
+    return name_chars > 0 && name[0] != '.' && string_equal(name + name_chars, "/" DATA);
 }
 
 /* ---- Listing */

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "worker_internal.h"
 

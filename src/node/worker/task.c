@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "worker_internal.h"
 
 static int if_open(int fd)
@@ -26,7 +27,7 @@ static int run_task(const struct worker_kind *kind, struct worker_task *task, st
 
 void worker_run_if_wanted(const struct worker_kind *kind, int argc, char **argv)
 {
-    if (argc != 3 || strcmp(argv[1], WORKER_ROLE) != 0 || strcmp(argv[2], kind->name) != 0 ||
+    if (argc != 3 || !string_equal(argv[1], WORKER_ROLE) || !string_equal(argv[2], kind->name) ||
         if_open(WORKER_FD_CHANNEL) < 0)
         return;
     struct error error = ERROR_INIT;

@@ -16,7 +16,7 @@
 
 static bool has_text(const json_t *json, const char *path, const char *text)
 {
-    return strcmp(field_text(json, path), text) == 0;
+    return string_equal(field_text(json, path), text);
 }
 
 json_t *sim_template_parse(struct bytes body)

@@ -2,9 +2,9 @@
  * An agent knows this once two samples in a row of its own state show it, and until it exits. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "sim_internal.h"
 

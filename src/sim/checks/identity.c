@@ -128,7 +128,7 @@ static json_t *await_one_pod(struct identity_check *check, struct sim_node *node
     while (sim_run_until(sim, sim->now_ms + STEP_MS)) {
         json_t *pods = list_own_pods(sim, node), *pod = json_incref(json_array_get(pods, 0));
         const bool is_done = json_array_size(pods) == 1 && observe_holders(check) <= 1 &&
-                             strcmp(field_text(pod, "status.phase"), phase) == 0 &&
+                             string_equal(field_text(pod, "status.phase"), phase) &&
                              field_at(pod, "metadata.deletionTimestamp") == NULL;
         json_decref(pods);
         if (is_done)
@@ -225,9 +225,9 @@ static void check_survivor(struct identity_check *check)
     struct sim *sim = check->race.sim;
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++) {
         json_t *pod = await_one_pod(check, &sim->nodes[i], "Running");
-        if (pod != NULL && (strcmp(field_text(pod, "metadata.uid"), check->uid_text) != 0 ||
-                            strcmp(field_text(pod, "metadata.name"), check->name) != 0 ||
-                            strcmp(field_text(pod, "metadata.labels.x"), "y") != 0))
+        if (pod != NULL && (!string_equal(field_text(pod, "metadata.uid"), check->uid_text) ||
+                            !string_equal(field_text(pod, "metadata.name"), check->name) ||
+                            !string_equal(field_text(pod, "metadata.labels.x"), "y")))
             sim_break(sim, "invariant 181: m%u shows %s instead of the labeled pod %s", i,
                       field_text(pod, "metadata.name"), check->name);
         json_decref(pod);

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "workloads/informer.h"
@@ -33,7 +34,7 @@ static int rank_of(const char *phase)
         int rank;
     } ranks[] = {{"Pending", 0}, {"Running", 1}, {"Succeeded", 2}, {"Failed", 2}};
     for (size_t i = 0; i < ARRAY_LENGTH(ranks); i++)
-        if (strcmp(phase, ranks[i].phase) == 0)
+        if (string_equal(phase, ranks[i].phase))
             return ranks[i].rank;
     return -1;
 }
@@ -43,9 +44,9 @@ static bool may_follow(const char *before, const json_t *pod)
     const char *phase = field_text(pod, "status.phase");
     /* The majority has given up on a node that went on to finish the pod. */
     const bool is_overruled =
-        strcmp(phase, "Failed") == 0 && strcmp(field_text(pod, "status.reason"), "NodeLost") == 0;
+        string_equal(phase, "Failed") && string_equal(field_text(pod, "status.reason"), "NodeLost");
     return rank_of(phase) > rank_of(before) ||
-           (rank_of(phase) >= 0 && strcmp(phase, before) == 0) || is_overruled;
+           (rank_of(phase) >= 0 && string_equal(phase, before)) || is_overruled;
 }
 
 static void see(struct sim *sim, const char *how, const json_t *pod)
@@ -53,7 +54,7 @@ static void see(struct sim *sim, const char *how, const json_t *pod)
     struct sim_phases *phases = sim->phases;
     const char *uid = field_text(pod, "metadata.uid"), *phase = field_text(pod, "status.phase");
     const char *known = field_text(phases->seen, uid);
-    if (strcmp(phase, known) != 0)
+    if (!string_equal(phase, known))
         sim_trace(sim, "phases sees %s (%.4s) on \"%s\" as %s: %s %s",
                   field_text(pod, "metadata.name"), uid, field_text(pod, "spec.nodeName"), phase,
                   field_text(pod, "status.reason"), field_text(pod, "status.message"));

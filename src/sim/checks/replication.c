@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "sim_internal.h"
 
 TREE_GENERATE_BY_ARRAY(sim_uids, sim_uid, link, uid)
@@ -41,7 +42,7 @@ void check_object(struct sim *sim, struct sim_node *node, const char *key)
     const struct store_object *object = NULL;
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         struct sim_workload *workload = &sim->workloads[i];
-        if (strcmp(workload->key, key) != 0)
+        if (!string_equal(workload->key, key))
             continue;
         bool there = (object = core_get(node->core, key)) != NULL;
         struct sim_uid probe;

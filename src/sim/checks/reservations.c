@@ -71,7 +71,7 @@ static void note_rival(struct rivalry *rivalry, const struct core *core, const c
         !model_binding_read_volume(KUBE_OF(volume_binding, object), volume))
         return;
     for (size_t i = 0; i < rivalry->reserved_count; i++)
-        if (strcmp(rivalry->volumes[i], volume) == 0)
+        if (string_equal(rivalry->volumes[i], volume))
             sim_break(rivalry->sim, "invariant 193: %s is reserved for two PVCs", volume);
     rivalry->reserved_count++;
 }

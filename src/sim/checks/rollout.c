@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -40,7 +41,7 @@ struct sim_bounds rollout_bounds(const json_t *workload, uint32_t replicas)
     const json_t *strategy = field_at(workload, "spec.strategy");
     if (strategy == NULL)
         strategy = field_at(workload, "spec.updateStrategy");
-    if (strcmp(field_text(strategy, "type"), "RollingUpdate") != 0)
+    if (!string_equal(field_text(strategy, "type"), "RollingUpdate"))
         return (struct sim_bounds){.is_rolling = false};
     struct sim_bounds bounds = {
         .is_rolling = true,

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -157,14 +156,14 @@ static const char *find_difference(const json_t *a, const json_t *b)
         if (field_at(a, paths[i]) != field_at(b, paths[i]) &&
             !json_equal(field_at(a, paths[i]), field_at(b, paths[i])))
             return paths[i];
-    return strcmp(field_condition(a, "Ready"), field_condition(b, "Ready")) != 0 ? "Ready" : NULL;
+    return !string_equal(field_condition(a, "Ready"), field_condition(b, "Ready")) ? "Ready" : NULL;
 }
 
 /* Returns what is wrong with the event, or NULL. */
 static const char *find_fault(const struct informer *informer, const struct informer_event *event)
 {
-    const bool is_added = strcmp(event->type, "ADDED") == 0;
-    const bool is_deleted = strcmp(event->type, "DELETED") == 0;
+    const bool is_added = string_equal(event->type, "ADDED");
+    const bool is_deleted = string_equal(event->type, "DELETED");
     const struct sim_watches *watches = informer->sim->watches;
     if (is_deleted && event->before == NULL && informer->selector[0] != '\0')
         return NULL; /* The node did not know the previous labels (docs/adr/0080). */

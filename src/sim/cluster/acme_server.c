@@ -95,7 +95,7 @@ static json_t *url_of(const char *kind, size_t order_index, size_t name_index)
 
 static bool has_status(const json_t *resource, const char *status)
 {
-    return strcmp(field_text(resource, "status"), status) == 0;
+    return string_equal(field_text(resource, "status"), status);
 }
 
 static void set_status(json_t *resource, const char *status)

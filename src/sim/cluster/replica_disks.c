@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "workloads/replicas.h"
 
 /* How long a transfer from an unreachable node takes to fail. */
@@ -350,7 +351,7 @@ static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
 static size_t volume_with_key(const char *claim_key)
 {
     size_t volume = 0;
-    while (strcmp(claim_key, replicas_claim_keys[volume]) != 0)
+    while (!string_equal(claim_key, replicas_claim_keys[volume]))
         volume++;
     return volume;
 }
@@ -383,8 +384,8 @@ void replica_disks_check_event(struct sim *sim, const struct sim_node *node,
     if (sim->replicas == NULL)
         return;
     sim->replicas->withheld_count +=
-        strcmp((const char *)effect->payload.data, "FailoverWithheld") == 0;
-    if (strcmp((const char *)effect->payload.data, "FailedOver") == 0)
+        string_equal((const char *)effect->payload.data, "FailoverWithheld");
+    if (string_equal((const char *)effect->payload.data, "FailedOver"))
         check_report(sim, node, volume_with_key(key), (const char *)effect->text.data);
     if (strstr((const char *)effect->text.data, "has every write") != NULL &&
         lost_ms(sim, node, volume_with_key(key)) > 0)

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "checks/eligibility.h"
 #include "edits.h"
 #include "model/encoding/json_field.h"
@@ -34,7 +35,7 @@ void edits_pod_ready(struct sim *sim, const struct sim_pod *pod)
 {
     for (size_t i = 0; sim->edits != NULL && i < EDITED_COUNT; i++) {
         struct edited *workload = &sim->edits->workloads[i];
-        if (strcmp(field_text(pod->template, "metadata.labels.app"), workload->name) != 0)
+        if (!string_equal(field_text(pod->template, "metadata.labels.app"), workload->name))
             continue;
         struct template_history *history = &workload->histories[edits_version_of(pod->template)];
         history->served_slots |= bit_of_slot(pod);
@@ -108,7 +109,7 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
         .replicas = (uint32_t)field_number(object, "spec.replicas", 0),
         .target = edits_version_of(field_at(object, "spec.template")),
         .is_paused = field_true(object, "spec.paused"),
-        .is_ordered = strcmp(field_text(object, "spec.podManagementPolicy"), "OrderedReady") == 0};
+        .is_ordered = string_equal(field_text(object, "spec.podManagementPolicy"), "OrderedReady")};
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         census.pods_count++;
         census.ready_slots |= pod->ready && !pod->stopping ? bit_of_slot(pod) : 0;

@@ -32,7 +32,7 @@ static bool contains(const struct history *history, const struct history_state *
         const struct history_state *base = &history->writes[last - 1].base;
         last = is_status ? base->status : base->spec;
     }
-    return last == number && strcmp(state->uid, write->base.uid) == 0;
+    return last == number && string_equal(state->uid, write->base.uid);
 }
 
 /* A tombstone wins every merge, even one that a voter brings back after a takeover
@@ -44,7 +44,7 @@ static bool may_be_deleted(const struct history *history, uint32_t number)
         const struct history_write *deletion = &history->writes[i];
         const bool has_failed = deletion->status / 100 == 4 || deletion->status == 503;
         if (deletion->verb == HISTORY_DELETE && !has_failed &&
-            strcmp(deletion->base.uid, write->base.uid) == 0 &&
+            string_equal(deletion->base.uid, write->base.uid) &&
             (contains(history, &deletion->base, number) || deletion->spans_takeover))
             return true;
     }
@@ -57,7 +57,7 @@ static bool may_be_reapplied(const struct history *history, const struct history
 {
     const struct history_write *write = &history->writes[number - 1];
     return write->verb == HISTORY_APPLY && final->spec != 0 &&
-           strcmp(final->uid, write->base.uid) == 0;
+           string_equal(final->uid, write->base.uid);
 }
 
 static bool is_kept(const struct history *history, const struct history_state *final,
@@ -65,7 +65,7 @@ static bool is_kept(const struct history *history, const struct history_state *f
 {
     const struct history_write *write = &history->writes[number - 1];
     if (write->verb == HISTORY_DELETE)
-        return strcmp(final->uid, write->base.uid) != 0;
+        return !string_equal(final->uid, write->base.uid);
     return contains(history, final, number) || may_be_deleted(history, number) ||
            may_be_reapplied(history, final, number);
 }
@@ -77,7 +77,7 @@ static void check_name(const struct history *history, const json_t *items, uint3
     char name[16];
     TEXT_FORMAT(name, "r%u", write->name);
     for (size_t i = 0; i < json_array_size(items); i++)
-        if (strcmp(field_text(json_array_get(items, i), "metadata.name"), name) == 0)
+        if (string_equal(field_text(json_array_get(items, i), "metadata.name"), name))
             final = history_state_of(json_array_get(items, i));
     if (!is_kept(history, &final, number))
         sim_break(history->sim,

@@ -17,7 +17,7 @@
 
 static bool share_namespace(const struct queued *a, const struct queued *b)
 {
-    return strcmp(a->namespace_name, b->namespace_name) == 0;
+    return string_equal(a->namespace_name, b->namespace_name);
 }
 
 /* ---- Invariant 263: order */

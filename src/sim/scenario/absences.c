@@ -73,7 +73,7 @@ void absences_check_object(struct sim *sim, const struct sim_node *node, const c
     if (absences == NULL || node->index == absences->away || !shows(node, key))
         return;
     for (size_t i = 0; i < absences->count; i++)
-        if (absences->objects[i].is_deleted && strcmp(absences->objects[i].key, key) == 0)
+        if (absences->objects[i].is_deleted && string_equal(absences->objects[i].key, key))
             sim_break(sim, "invariant %d: deleted object %s reappeared on m%u",
                       absences->were_replaced ? 31 : 30, key, node->index);
 }

@@ -57,7 +57,7 @@ static const char *take(struct reader *reader, const char *what)
 
 static bool take_if(struct reader *reader, const char *word)
 {
-    bool is = reader->at < reader->words_count && strcmp(reader->words[reader->at], word) == 0;
+    bool is = reader->at < reader->words_count && string_equal(reader->words[reader->at], word);
     reader->at += is;
     return is;
 }
@@ -65,7 +65,7 @@ static bool take_if(struct reader *reader, const char *word)
 static void take_word(struct reader *reader, const char *word)
 {
     const char *found = take(reader, word);
-    if (strcmp(found, word) != 0)
+    if (!string_equal(found, word))
         report_error(reader, "found '%s', expected '%s'", found, word);
 }
 
@@ -94,7 +94,7 @@ static uint64_t take_time(struct reader *reader)
     const char *word = take(reader, "a time");
     const char *unit = "";
     double number = parse(reader, word, &unit);
-    if (strcmp(unit, "ms") != 0 && strcmp(unit, "s") != 0)
+    if (!string_equal(unit, "ms") && !string_equal(unit, "s"))
         report_error(reader, "'%s' is not a time such as 300ms or 2.5s", word);
     if (number > 86400)
         report_error(reader, "'%s' is more than a day", word);
@@ -132,11 +132,11 @@ static void take_set(struct reader *reader)
     }
     struct script_set *set = &statement->sets[statement->sets_count++];
     const char *word = take(reader, "a set of nodes");
-    if (strcmp(word, "all") == 0)
+    if (string_equal(word, "all"))
         set->all = true;
-    else if (strcmp(word, "same") == 0)
+    else if (string_equal(word, "same"))
         set->same = true;
-    else if (strcmp(word, "random") == 0)
+    else if (string_equal(word, "random"))
         set->random_count =
             (uint32_t)take_count(reader, "a number of nodes", reader->script->nodes);
     else if (!parse_range(reader, word, set))
@@ -165,7 +165,7 @@ static void read_loss(struct reader *reader)
     const char *word = take(reader, "a percentage such as 10%");
     const char *unit = "";
     double percent = parse(reader, word, &unit);
-    if (strcmp(unit, "%") != 0 || percent > 100)
+    if (!string_equal(unit, "%") || percent > 100)
         report_error(reader, "'%s' is not a percentage such as 10%%", word);
     reader->statement->number = (uint64_t)(percent * 10000 + 0.5);
 }
@@ -184,7 +184,7 @@ static void read_await(struct reader *reader)
 {
     const char *word = take(reader, "a condition");
     size_t number = 0;
-    while (number < CONDITIONS_COUNT && strcmp(conditions[number].name, word) != 0)
+    while (number < CONDITIONS_COUNT && !string_equal(conditions[number].name, word))
         number++;
     if (number == CONDITIONS_COUNT) {
         report_error(reader,
@@ -222,7 +222,7 @@ static void read_expect(struct reader *reader)
     struct script_statement *statement = reader->statement;
     const char *metric = take(reader, "a metric");
     size_t known = 0;
-    while (stats_metric_names[known] != NULL && strcmp(stats_metric_names[known], metric) != 0)
+    while (stats_metric_names[known] != NULL && !string_equal(stats_metric_names[known], metric))
         known++;
     if (stats_metric_names[known] == NULL) {
         report_error(reader, "unknown metric '%s'; see docs/development/simulator.md", metric);
@@ -231,16 +231,16 @@ static void read_expect(struct reader *reader)
     TEXT_COPY(statement->metric, metric);
     const char *comparison = take(reader, "<=, >= or =");
     for (size_t i = 0; i < 3; i++)
-        if (strcmp(comparisons[i], comparison) == 0)
+        if (string_equal(comparisons[i], comparison))
             statement->comparison = comparison[0];
     if (statement->comparison == 0)
         report_error(reader, "'%s' is not <=, >= or =", comparison);
     const char *unit = "";
     const char *word = take(reader, "a value");
     statement->value = parse(reader, word, &unit);
-    if (strcmp(unit, "s") == 0)
+    if (string_equal(unit, "s"))
         statement->value *= 1000;
-    else if (*unit != '\0' && strcmp(unit, "ms") != 0)
+    else if (*unit != '\0' && !string_equal(unit, "ms"))
         report_error(reader, "'%s' is not a number or a time", word);
 }
 
@@ -348,9 +348,9 @@ static void read_statement(struct reader *reader)
     struct script *script = reader->script;
     const char *word = take(reader, "a statement");
     size_t number = 0;
-    while (number < VERBS_COUNT && strcmp(verbs[number].name, word) != 0)
+    while (number < VERBS_COUNT && !string_equal(verbs[number].name, word))
         number++;
-    if (strcmp(word, "nodes") == 0) {
+    if (string_equal(word, "nodes")) {
         if (script->statements_count > 0)
             report_error(reader, "'nodes' must come before all other statements");
         script->nodes = (uint32_t)take_count(reader, "a number of nodes", SIM_NODES_MAX);

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define UPDATE_PREFIX "configmaps/default/u"
 
@@ -236,7 +236,7 @@ static double metric_value(struct sim *sim, enum metric metric)
 bool stats_metric(struct sim *sim, const char *name, double *ret_value)
 {
     for (int i = 0; i < METRICS_COUNT; i++)
-        if (strcmp(stats_metric_names[i], name) == 0) {
+        if (string_equal(stats_metric_names[i], name)) {
             *ret_value = metric_value(sim, (enum metric)i);
             return true;
         }

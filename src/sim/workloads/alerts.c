@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -69,7 +68,7 @@ static void receive_alert(struct sim *sim, const char *key, bool is_firing)
         sim_break(sim, "invariant 100: the start of %s is sent again", key);
     if (has_one_sender && ends > 1 && state->fault == FAULT_OTHER_DIES)
         sim_break(sim, "invariant 100: the end of %s is sent again", key);
-    if (strcmp(key, BRIEF_KEY) == 0)
+    if (string_equal(key, BRIEF_KEY))
         sim_break(sim, "invariant 100: a brief problem causes an alert");
     json_object_set_new(state->received, key,
                         json_pack("{s:I, s:I, s:I, s:b}", "starts", (json_int_t)starts, "ends",
@@ -89,7 +88,7 @@ static const char *receive(struct sim *sim, const struct sim_node *node, struct 
         sim_trace(sim, "m%u sends %s %s", node->index, field_text(item, "status"),
                   field_text(item, "key"));
         receive_alert(sim, field_text(item, "key"),
-                      strcmp(field_text(item, "status"), "firing") == 0);
+                      string_equal(field_text(item, "status"), "firing"));
     }
     json_decref(message);
     sim->alerts->message_ms = sim->now_ms;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster/acme_server.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -57,7 +58,7 @@ static void match_challenge(void *context, const char *host, const char *token,
                             const char *response)
 {
     struct expectation *expected = context;
-    if (strcmp(token, expected->token) == 0 && strcmp(response, expected->response) == 0)
+    if (string_equal(token, expected->token) && string_equal(response, expected->response))
         expected->is_met = true;
 }
 

@@ -183,7 +183,7 @@ static bool has_grown(struct csi *csi)
     json_auto_t *pvc =
         csi_call(csi, "PATCH", path, "a", "{'spec':{'resources':{'requests':{'storage':'2Gi'}}}}");
     bool is_expanded = false;
-    if (strcmp(field_text(pvc, "status.capacity.storage"), "2Gi") != 0)
+    if (!string_equal(field_text(pvc, "status.capacity.storage"), "2Gi"))
         return false;
     for (uint32_t i = 0; i < csi->sim->options.nodes; i++)
         is_expanded = is_expanded || csi->mounters[i].expanded_bytes[0] != 0;

@@ -199,7 +199,7 @@ json_t *csi_call(struct csi *csi, const char *method, const char *path, const ch
     struct sim *sim = csi->sim;
     buf_auto_t target = BUF_INIT, text = BUF_INIT;
     const uint64_t end_ms = sim->now_ms + CSI_RESPONSE_MS;
-    const char *type = strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : SIM_JSON;
+    const char *type = string_equal(method, "PATCH") ? "application/merge-patch+json" : SIM_JSON;
     if (!is_leading(csi))
         return NULL;
     buf_printf(&target, "%s%s%s", path, name[0] != '\0' ? "/" : "", name);
@@ -211,7 +211,7 @@ json_t *csi_call(struct csi *csi, const char *method, const char *path, const ch
     while (csi_tick(csi) && sim_http_is_busy(&csi->http) && sim->now_ms < end_ms)
         continue;
     const int status = csi->http.response.status;
-    if (strcmp(method, "GET") != 0)
+    if (!string_equal(method, "GET"))
         sim_trace(sim, "sidecar: %d to %s %s %s", status, method, buf_text(&target),
                   buf_text(&text));
     json_t *json = status / 100 == 2 && is_leading(csi) ? sim_http_json(&csi->http) : NULL;
@@ -234,7 +234,7 @@ static bool patch_object(struct csi *csi, const char *path, const json_t *object
 static struct csi_volume *find_csi_volume(struct csi *csi, const char *name)
 {
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
-        if (strcmp(csi->volumes[i].claim, name) == 0 || strcmp(csi->volumes[i].name, name) == 0)
+        if (string_equal(csi->volumes[i].claim, name) || string_equal(csi->volumes[i].name, name))
             return &csi->volumes[i];
     return NULL;
 }
@@ -245,7 +245,7 @@ static void provision(struct csi *csi, const json_t *pvc, struct csi_volume *vol
     const char *driver = json_text(json_object_get(annotations, MODEL_ANNOTATION_PROVISIONER));
     const char *uid = field_text(pvc, "metadata.uid");
     buf_auto_t body = BUF_INIT;
-    if (driver[0] == '\0' || (strcmp(field_text(pvc, "spec.storageClassName"), "block") == 0 &&
+    if (driver[0] == '\0' || (string_equal(field_text(pvc, "spec.storageClassName"), "block") &&
                               json_object_get(annotations, MODEL_ANNOTATION_SELECTED_NODE) == NULL))
         return;
     TEXT_FORMAT(volume->name, "pvc-%s", uid);
@@ -263,7 +263,7 @@ static void resize(struct csi *csi, const json_t *pvc, const struct csi_volume *
 {
     const char *size = field_text(pvc, "spec.resources.requests.storage");
     buf_auto_t status = BUF_INIT, capacity = BUF_INIT;
-    if (strcmp(size, field_text(pvc, "status.capacity.storage")) == 0 ||
+    if (string_equal(size, field_text(pvc, "status.capacity.storage")) ||
         field_condition(pvc, "FileSystemResizePending")[0] != '\0')
         return;
     buf_printf(
@@ -283,7 +283,7 @@ static void resize(struct csi *csi, const json_t *pvc, const struct csi_volume *
 
 static void reclaim_released(struct csi *csi, const json_t *pv, struct csi_volume *volume)
 {
-    if (strcmp(field_text(pv, "status.phase"), "Released") != 0 || volume->attached != 0)
+    if (!string_equal(field_text(pv, "status.phase"), "Released") || volume->attached != 0)
         return;
     if (!csi->are_claims_deleted)
         sim_break(csi->sim, "invariant 235: the volume of %s is released", volume->claim);

@@ -62,7 +62,7 @@ struct sim_node *users_pick(struct sim *sim)
 static uint32_t workload_of(const struct sim *sim, const struct core_request *request)
 {
     for (uint32_t i = 0; i < sim->workloads_count && request->key != NULL; i++)
-        if (strcmp(sim->workloads[i].key, request->key) == 0)
+        if (string_equal(sim->workloads[i].key, request->key))
             return i;
     return SIM_NO_WORKLOAD;
 }

@@ -92,7 +92,7 @@ static void take_change(struct informer *informer, const char *type, json_t *obj
                                                 .object = object,
                                                 .follows_list = !is_reported});
     json_object_set(informer->reported, name, json_true());
-    if (strcmp(type, "DELETED") == 0)
+    if (string_equal(type, "DELETED"))
         json_object_del(informer->objects, name);
     else
         json_object_set(informer->objects, name, object);
@@ -112,7 +112,7 @@ static void take_event(struct informer *informer, const json_t *event)
     } else {
         const bool is_shared = informer->revision == revision_of(object);
         informer->revision = revision_of(object);
-        if (strcmp(type, "BOOKMARK") == 0)
+        if (string_equal(type, "BOOKMARK"))
             return;
         take_change(informer, type, object);
         /* A version that two events share is the hardest to resume from, and too rare for random

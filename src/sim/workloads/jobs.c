@@ -155,7 +155,7 @@ static bool is_complete(struct core *core, const uint8_t uid[static 16])
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         const char *type =
             json_string_value(json_object_get(json_array_get(conditions, i), "type"));
-        complete = complete || (type != NULL && strcmp(type, "Complete") == 0);
+        complete = complete || (type != NULL && string_equal(type, "Complete"));
     }
     json_decref(status);
     return complete;

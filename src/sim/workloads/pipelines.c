@@ -41,7 +41,7 @@ bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
     json_t *json = NULL;
     if ((object = core_get(node->core, model_key_format(&key, text))) != NULL)
         json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
-    bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
+    bool succeeded = string_equal(field_text(json, "status.phase"), "Succeeded");
     json_decref(json);
     if (!succeeded)
         snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",

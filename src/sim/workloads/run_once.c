@@ -232,8 +232,8 @@ bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
         return phase == NULL; /* The Pod was lost before it reached a disk. */
     json_t *status = core_workload_status(node->core, object.uid);
     const char *shown = field_text(status, "phase");
-    bool ended = phase != NULL ? strcmp(shown, phase) == 0
-                               : strcmp(shown, "Succeeded") == 0 || strcmp(shown, "Failed") == 0;
+    bool ended = phase != NULL ? string_equal(shown, phase)
+                               : string_equal(shown, "Succeeded") || string_equal(shown, "Failed");
     json_decref(status);
     return ended;
 }

@@ -179,7 +179,7 @@ struct tally {
 static bool had_data(const struct sim *sim, const char *pvc_key, uint64_t node)
 {
     for (size_t i = 0; i < sim->volumes_count; i++)
-        if (sim->volumes[i].node_id == node && strcmp(sim->volumes[i].pvc_key, pvc_key) == 0)
+        if (sim->volumes[i].node_id == node && string_equal(sim->volumes[i].pvc_key, pvc_key))
             return true;
     return false;
 }
@@ -187,7 +187,7 @@ static bool had_data(const struct sim *sim, const char *pvc_key, uint64_t node)
 static void note_pod(struct tally *tally, const struct wire_assignment *assignment)
 {
     char key[64];
-    if (!volumes_has(assignment) || strcmp(pvc_key(assignment, key), tally->pvc_key) != 0)
+    if (!volumes_has(assignment) || !string_equal(pvc_key(assignment, key), tally->pvc_key))
         return;
     tally->there += assignment->node == tally->node;
     tally->elsewhere += assignment->node != tally->node;

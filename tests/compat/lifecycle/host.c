@@ -80,13 +80,13 @@ static void on_pod_effect(const struct effect *effect)
 static void report(size_t index)
 {
     struct pod *pod = &pods[index];
-    const bool failed = strcmp(pod->state, "failed") == 0;
-    const bool exited = failed || strcmp(pod->state, "succeeded") == 0;
-    const bool gone = strcmp(pod->state, "gone") == 0;
+    const bool failed = string_equal(pod->state, "failed");
+    const bool exited = failed || string_equal(pod->state, "succeeded");
+    const bool gone = string_equal(pod->state, "gone");
     const struct wire_container_status container = {
         .name = bytes_of_string("main"),
         .state = exited ? WIRE_CONTAINER_STATE_TERMINATED : WIRE_CONTAINER_STATE_RUNNING,
-        .ready = strcmp(pod->state, "ready") == 0,
+        .ready = string_equal(pod->state, "ready"),
         .exit_code = failed};
     struct event event = {.kind = EVENT_POD_STATUS,
                           .pod = {.state = gone     ? WIRE_ASSIGNMENT_STATE_RELEASED
@@ -199,17 +199,17 @@ static bool serve(void)
         const char *verb = json_text(json_array_get(command, 0));
         const int number = (int)json_integer_value(json_array_get(command, 1));
         changes = json_array();
-        if (strcmp(verb, "request") == 0)
+        if (string_equal(verb, "request"))
             result = request(number, json_text(json_array_get(command, 2)));
-        else if (strcmp(verb, "power") == 0)
+        else if (string_equal(verb, "power"))
             power(number, json_array_get(command, 2));
         else
-            run((uint64_t)number, strcmp(verb, "settle") == 0);
+            run((uint64_t)number, string_equal(verb, "settle"));
         json_auto_t *response = json_pack("[O?, o]", result, changes);
         (void)json_dumpf(response, stdout, JSON_COMPACT);
         putchar('\n');
         (void)fflush(stdout);
-        if (strcmp(verb, "reset") == 0)
+        if (string_equal(verb, "reset"))
             return true;
     }
     return false;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
 
@@ -131,27 +132,27 @@ static json_t *special_text(struct prng *prng, const char *type, const char *fie
     static const char *const media[] = {"", "Memory"};
     static const char *const versions[] = {"v1"};
     static const char *const uids[] = {"0f0e0d0c-0b0a-0908-0706-050403020100"};
-    if (strcmp(type, "OwnerReference") == 0 && strcmp(field, "uid") == 0)
+    if (string_equal(type, "OwnerReference") && string_equal(field, "uid"))
         return PICK(prng, uids);
     static const char *const expressions[] = {"a/b", "$$(V1)/x"};
-    if (strcmp(type, "ObjectFieldSelector") == 0)
-        return strcmp(field, "fieldPath") == 0 ? PICK(prng, field_paths) : PICK(prng, versions);
-    if (strcmp(type, "ResourceFieldSelector") == 0)
-        return strcmp(field, "resource") == 0 ? PICK(prng, amounts) : PICK(prng, containers);
-    if (strcmp(type, "VolumeMount") == 0 && strcmp(field, "subPathExpr") == 0)
+    if (string_equal(type, "ObjectFieldSelector"))
+        return string_equal(field, "fieldPath") ? PICK(prng, field_paths) : PICK(prng, versions);
+    if (string_equal(type, "ResourceFieldSelector"))
+        return string_equal(field, "resource") ? PICK(prng, amounts) : PICK(prng, containers);
+    if (string_equal(type, "VolumeMount") && string_equal(field, "subPathExpr"))
         return PICK(prng, expressions);
-    if (strcmp(type, "Sysctl") == 0 && strcmp(field, "name") == 0)
+    if (string_equal(type, "Sysctl") && string_equal(field, "name"))
         return json_string("net.ipv4.tcp_keepalive_time");
     static const char *const servers[] = {"files.example", "192.0.2.1", "2001:db8::1"};
-    if (strcmp(type, "NFSVolumeSource") == 0 && strcmp(field, "server") == 0)
+    if (string_equal(type, "NFSVolumeSource") && string_equal(field, "server"))
         return PICK(prng, servers);
-    if (strcmp(type, "CSIVolumeSource") == 0 && strcmp(field, "driver") == 0)
+    if (string_equal(type, "CSIVolumeSource") && string_equal(field, "driver"))
         return json_string("source.shoal.dev");
-    if (strcmp(field, "kind") == 0 && strstr(type, "ObjectReference") != NULL)
+    if (string_equal(field, "kind") && strstr(type, "ObjectReference") != NULL)
         return json_string("PersistentVolumeClaim");
-    if (strcmp(type, "OwnerReference") == 0 && strcmp(field, "uid") == 0)
+    if (string_equal(type, "OwnerReference") && string_equal(field, "uid"))
         return json_string("01234567-89ab-cdef-0123-456789abcdef");
-    if (strcmp(type, "EmptyDirVolumeSource") == 0 && strcmp(field, "medium") == 0)
+    if (string_equal(type, "EmptyDirVolumeSource") && string_equal(field, "medium"))
         return PICK(prng, media);
     return NULL;
 }
@@ -221,10 +222,10 @@ static json_t *single(struct prng *prng, const struct model_schema_object *owner
 static json_t *list(struct prng *prng, const struct model_schema_object *owner,
                     const struct model_schema_field *field)
 {
-    size_t count = strcmp(field->name, "sources") == 0 ? 4 : prng_below(prng, 4);
+    size_t count = string_equal(field->name, "sources") ? 4 : prng_below(prng, 4);
     /* Lists with thousands of items are tested separately. */
     if (prng_below(prng, 1000) < EXTREME_PERMILLE && field->items_max > 0 &&
-        field->items_max <= 100 && strcmp(owner->name, "PodSpec") != 0)
+        field->items_max <= 100 && !string_equal(owner->name, "PodSpec"))
         count = field->items_max + prng_below(prng, 2);
     if (count == 0 && field->required)
         count = 1;
@@ -289,7 +290,7 @@ static void thin_out(struct prng *prng, json_t *made)
 static json_t *object(struct prng *prng, const struct model_schema_object *schema)
 {
     json_t *made = json_object();
-    bool deep = strncmp(schema->name, "DownwardAPI", strlen("DownwardAPI")) == 0 ||
+    bool deep = string_has_prefix(schema->name, "DownwardAPI") ||
                 strstr(schema->name, "Projection") != NULL;
     for (size_t i = 0; i < schema->fields_count; i++) {
         const struct model_schema_field *field = &schema->fields[i];
@@ -302,12 +303,12 @@ static json_t *object(struct prng *prng, const struct model_schema_object *schem
                                                               : single(prng, schema, field));
     }
     for (size_t i = 0; i < ARRAY_LENGTH(choices); i++)
-        if (strcmp(choices[i].type, schema->name) == 0)
+        if (string_equal(choices[i].type, schema->name))
             keep_one(prng, made, choices[i].fields);
     if (deep && json_object_get(made, "path") != NULL && chance(prng, 80)) /* They must differ. */
         json_object_set_new(made, "path", json_sprintf("f%d", (int)prng_below(prng, 1000)));
     thin_out(prng, made);
-    if (strcmp(schema->name, "CSIVolumeSource") == 0)
+    if (string_equal(schema->name, "CSIVolumeSource"))
         json_object_set_new(made, "volumeAttributes", json_pack("{s:s}", "url", "hf://org/model"));
     return made;
 }

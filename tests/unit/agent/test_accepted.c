@@ -131,7 +131,7 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
         TEXT_FORMAT(name, "%s.%s", schema->name, field->name);
         if (field->support != MODEL_SUPPORTED || stays_empty(field->object))
             continue;
-        if (strncmp(field->name, "dataSource", strlen("dataSource")) == 0)
+        if (string_has_prefix(field->name, "dataSource"))
             continue; /* Applies only to standalone claims, not to ephemeral volumes. */
         ck_assert_msg(json_object_get(seen, name) != NULL, "no accepted document had %s", name);
         if (field->object != NULL)

@@ -123,7 +123,7 @@ static const char *value_of(const struct podspec *podspec, const char *name)
 {
     const struct runtime_container *container = &podspec->pod.containers[0];
     for (size_t i = 0; i < container->env_count; i++)
-        if (strcmp(container->env[i].name, name) == 0)
+        if (string_equal(container->env[i].name, name))
             return container->env[i].value;
     return NULL;
 }

@@ -7,6 +7,7 @@
 #include "../format/dns/name_text.h"
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
 #include "ingress_proxy/request_counts.h"
@@ -301,7 +302,7 @@ static void expect_pointer(struct buf *frames, const char *expected)
     for (const char *at = last; at != NULL; at = strstr(at + 1, suffix))
         last = at;
     last += strlen(suffix);
-    ck_assert_msg(strncmp(last, expected, strlen(expected)) == 0, "%s", buf_text(&text));
+    ck_assert_msg(string_has_prefix(last, expected), "%s", buf_text(&text));
     buf_fini(&text);
     buf_clear(frames);
 }

@@ -97,7 +97,7 @@ static void check_repaired(const struct record *hit, enum damage damage, bool ha
 {
     const bool is_new = has_peers || hit->table == DISK_REGISTERS ||
                         (hit->table == DISK_META && damage == IN_PAGE) ||
-                        strcmp(hit->key, "node-seed") == 0 || strcmp(hit->key, "generation") == 0;
+                        string_equal(hit->key, "node-seed") || string_equal(hit->key, "generation");
     buf_auto_t value = BUF_INIT;
     struct disk *disk = fixture_open();
     ck_assert(has(disk, hit->table, hit->key, NULL));

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 
 void response_free(struct response *response)
 {
@@ -50,7 +51,7 @@ void take_response(struct rig_connection *connection, struct response *ret_respo
     const char *blank = strstr(text, "\r\n\r\n");
     struct buf body = BUF_INIT;
     bool chunked = false;
-    ck_assert_msg(blank != NULL && strncmp(text, "HTTP/1.1 ", 9) == 0, "no response: %s", text);
+    ck_assert_msg(blank != NULL && string_has_prefix(text, "HTTP/1.1 "), "no response: %s", text);
     size_t head_bytes = (size_t)(blank - text) + 4;
     *ret_response = (struct response){.head = mem_strndup(text, head_bytes)};
     ret_response->status = (int)strtol(text + 9, NULL, 10);

@@ -210,9 +210,10 @@ static bool log_each(void *context, const char *namespace_name, const char *afte
     bool is_after = after == NULL;
     for (size_t i = 0; i < rig->log_sources_count; i++) {
         const struct log_source *source = &rig->log_sources[i];
-        if (is_after && strcmp(source->namespace_name, namespace_name) == 0 && !visit(user, source))
+        if (is_after && string_equal(source->namespace_name, namespace_name) &&
+            !visit(user, source))
             break;
-        is_after = is_after || strcmp(source->archive, after) == 0;
+        is_after = is_after || string_equal(source->archive, after);
     }
     return true;
 }
@@ -222,7 +223,7 @@ static int log_open(void *context, const uint8_t pod_uid[static 16],
                     void **ret_log, struct error *error)
 {
     struct rig *rig = context;
-    if (options->container != NULL && strcmp(options->container, "main") != 0)
+    if (options->container != NULL && !string_equal(options->container, "main"))
         return error_set(error, ERROR_NOT_FOUND, "no container %s in the pod", options->container);
     struct rig_log *log = MEM_NEW(struct rig_log);
     log->follow = options->follow;

@@ -39,7 +39,7 @@ static char tenant[65]; /* Token of an administrator of the default namespace. *
 static void send_as(const char *token, const char *method, const char *url, const char *body,
                     int status)
 {
-    bool patches = strcmp(method, "PATCH") == 0;
+    bool patches = string_equal(method, "PATCH");
     char *text = body != NULL ? strdup(body) : NULL;
     for (char *quote = text; quote != NULL && (quote = strchr(quote, '\'')) != NULL;)
         *quote = '"';
@@ -63,7 +63,7 @@ static void plant(bool is_privileged, const char *method, const char *url, const
         send_as(NULL, method, url, body, 403);
         send_as(NULL, "PATCH", "/api/v1/namespaces/default", LEVEL("'privileged'"), 200);
     }
-    send_as(NULL, method, url, body, strcmp(method, "POST") == 0 ? 201 : 200);
+    send_as(NULL, method, url, body, string_equal(method, "POST") ? 201 : 200);
     if (is_privileged)
         send_as(NULL, "PATCH", "/api/v1/namespaces/default", LEVEL("null"), 200);
 }
@@ -717,7 +717,7 @@ START_TEST(finalizers_keep_no_more_pod_objects_than_the_quota_allows)
     for (size_t i = 0; i < 2; i++) {
         const char *name =
             field_text(json_array_get(json_object_get(response.json, "items"), i), "metadata.name");
-        if (strcmp(name, held.name) != 0)
+        if (!string_equal(name, held.name))
             TEXT_FORMAT(next, PODS "/%s", name);
     }
     send_as(tenant, "PATCH", next, HOLD, 403);

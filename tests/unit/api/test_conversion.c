@@ -32,7 +32,7 @@ static const struct {
 static void serve(const struct fake_request *request, struct fake_response *reply)
 {
     const char *version = field_text(request->json, "request.desiredAPIVersion");
-    const size_t to = strcmp(version, "example.com/v2") == 0;
+    const size_t to = string_equal(version, "example.com/v2");
     json_t *objects = json_deep_copy(field_at(request->json, "request.objects"));
     for (size_t i = 0; i < json_array_size(objects); i++) {
         json_t *object = json_array_get(objects, i);
@@ -153,7 +153,7 @@ START_TEST(every_write_works_in_another_version)
 {
     POST(V2, 201, "{metadata: {generateName: a}, spec: {paint: red}}");
     POST(V2, 201, "{metadata: {name: a, finalizers: [a.b/c]}, spec: {paint: red}}");
-    ck_assert(strcmp(at(&response, "spec.paint"), "red") == 0 && size_of("spec") == 1);
+    ck_assert(string_equal(at(&response, "spec.paint"), "red") && size_of("spec") == 1);
     PATCH(V2 "/a/status", 200, "{`status`:{`phase`:`up`}}");
     PATCH(V2 "/a/scale", 200, "{`spec`:{`replicas`:3}}");
     PATCH(V2 "/a", 200, "{`spec`:{`paint`:`blue`}}");
@@ -163,8 +163,8 @@ START_TEST(every_write_works_in_another_version)
     ck_assert_str_eq(at(&response, "status.phase"), "up");
     rig.https.serve = NULL;
     GET(V1 "/a", 200);
-    ck_assert(strcmp(at(&response, "spec.color"), "blue") == 0 && number("spec.size") == 3);
-    ck_assert(strcmp(at(&response, "status.state"), "up") == 0 && size_of("spec") == 2);
+    ck_assert(string_equal(at(&response, "spec.color"), "blue") && number("spec.size") == 3);
+    ck_assert(string_equal(at(&response, "status.state"), "up") && size_of("spec") == 2);
 }
 END_TEST
 
@@ -252,7 +252,7 @@ START_TEST(a_version_stays_until_its_objects_and_statuses_are_migrated)
     ck_assert_uint_eq(size_of("status.storedVersions"), 2);
     PATCH(V1 "/b/status", 200, "{`status`:{`state`:`down`}}"); /* Only the status is in v2. */
     GET(V1 "/b", 200);
-    ck_assert(strcmp(at(&response, "status.state"), "down") == 0 && size_of("shoal") == 0);
+    ck_assert(string_equal(at(&response, "status.state"), "down") && size_of("shoal") == 0);
     remove_v1(422);
     PATCH(DEFINITION "/status", 200, "{`status`:{`storedVersions`:[]}}"); /* The default is v2. */
     ck_assert_uint_eq(size_of("status.storedVersions"), 1);
@@ -269,7 +269,7 @@ START_TEST(a_version_stays_until_its_objects_and_statuses_are_migrated)
     ck_assert_str_eq(at(&response, "status.phase"), "up");
     PATCH(V2 "/a/status", 200, "{`status`:{`phase`:`gone`}}");
     GET(V2 "/a", 200);
-    ck_assert(strcmp(at(&response, "status.phase"), "gone") == 0 && size_of("spec") == 1);
+    ck_assert(string_equal(at(&response, "status.phase"), "gone") && size_of("spec") == 1);
 }
 END_TEST
 

@@ -522,8 +522,8 @@ START_TEST(a_write_of_an_event_survives_a_fault_of_its_holder)
         tunnel.on_closed(tunnel.context, &(struct error){.code = ERROR_UNAVAILABLE});
     peer_is_silent = _i == HOLDER_DIES;
     /* Skip this node's own deliveries. */
-    for (int ms = 0; !peer_is_silent && (ms == 0 || strncmp(buf_text(&forwarded), "PUT", 3) != 0);
-         ms++) {
+    for (int ms = 0;
+         !peer_is_silent && (ms == 0 || !string_has_prefix(buf_text(&forwarded), "PUT")); ms++) {
         ck_assert_int_lt(ms, 3000);
         buf_clear(&forwarded);
         run(1);

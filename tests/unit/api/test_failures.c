@@ -37,7 +37,7 @@ static void post(void *context, const char *url, struct bytes body,
     json_auto_t *json = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
     JSON_ARRAY_FOREACH (alert, field_at(json, "alerts"))
         buf_printf(&messages, "%c%s ",
-                   strcmp(field_text(alert, "status"), "firing") == 0 ? '+' : '-',
+                   string_equal(field_text(alert, "status"), "firing") ? '+' : '-',
                    field_text(alert, "key"));
     done(user, NULL);
 }
@@ -92,7 +92,7 @@ static void teardown(void)
         again("GET", "/shoal/v1/problems", NULL, 200);                                             \
         JSON_ARRAY_FOREACH (item, field_at(response.json, "items"))                                \
             buf_printf(&keys, "%s ", field_text(item, "key"));                                     \
-        ck_assert_msg(strcmp(buf_text(&keys), expected) == 0, "%s", response.text);                \
+        ck_assert_msg(string_equal(buf_text(&keys), expected), "%s", response.text);               \
     } while (0)
 #define EXPECT_MESSAGES(expected) ck_assert_str_eq(buf_text(&messages), expected)
 #define EXPECT_HAS(part)          ck_assert_msg(strstr(response.text, part), "%s", response.text)
@@ -138,7 +138,7 @@ static void crash_after(uint64_t run_s, const char *reason, uint64_t backoff_s)
     container.state = WIRE_CONTAINER_STATE_WAITING;
     container.finished_wall_ms = rig.now.wall_ms;
     container.last_reason = bytes_of_string(reason);
-    container.last_exit_code = strcmp(reason, "Completed") != 0 ? 137 : 0;
+    container.last_exit_code = !string_equal(reason, "Completed") ? 137 : 0;
     report_container();
     run(backoff_s);
     container.restarts++;

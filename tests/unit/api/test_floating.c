@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "client.h"
 #include "floating/floating.h"
 #include "model/decode/address_pool.h"
@@ -50,7 +51,7 @@ static void expect(const char *method, const char *url, const char *body, int st
                    const char *text)
 {
     response_free(&response);
-    ask(&rig, method, url, strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : NULL,
+    ask(&rig, method, url, string_equal(method, "PATCH") ? "application/merge-patch+json" : NULL,
         body, &response);
     ck_assert_msg(response.status == status, "%s %s: %s", method, url, response.text);
     ck_assert_msg(strstr(response.text, text) != NULL || strstr(response.head, text) != NULL,

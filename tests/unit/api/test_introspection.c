@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client.h"
 
 #define LINES_MAX 1024
@@ -38,10 +39,10 @@ static void take_comment(struct metrics *metrics, const char *line)
     }
     ck_assert_msg(sscanf(line, "# TYPE %127s %31s", name, word) == 2, "%s", line);
     ck_assert_str_eq(name, metrics->current);
-    metrics->counter = strcmp(word, "counter") == 0;
-    metrics->histogram = strcmp(word, "histogram") == 0;
-    ck_assert(metrics->counter || metrics->histogram || strcmp(word, "gauge") == 0);
-    bool total = strlen(name) > 6 && strcmp(name + strlen(name) - 6, "_total") == 0;
+    metrics->counter = string_equal(word, "counter");
+    metrics->histogram = string_equal(word, "histogram");
+    ck_assert(metrics->counter || metrics->histogram || string_equal(word, "gauge"));
+    bool total = strlen(name) > 6 && string_equal(name + strlen(name) - 6, "_total");
     ck_assert_msg(total == metrics->counter, "%s", line);
 }
 

@@ -45,7 +45,7 @@ static void write_job(const char *method, const char *fields, int status)
 {
     char body[512];
     TEXT_FORMAT(body, "{metadata: {name: a}, spec: {%s, " TEMPLATE "}}", fields);
-    request(method, strcmp(method, "POST") == 0 ? JOBS : JOBS "/a", body, status);
+    request(method, string_equal(method, "POST") ? JOBS : JOBS "/a", body, status);
 }
 
 static void write_status(const char *fields, int status)

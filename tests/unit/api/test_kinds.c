@@ -157,7 +157,7 @@ END_TEST
 
 static void as_user(const char *method, const char *url, const char *body, int status)
 {
-    const char *headers = strcmp(method, "PATCH") == 0 ? MERGE : "";
+    const char *headers = string_equal(method, "PATCH") ? MERGE : "";
     ck_assert_msg(ask_as(&rig, token, headers, method, url, json_of(body), &response) == status,
                   "%s", response.text);
 }

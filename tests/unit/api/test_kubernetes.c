@@ -333,7 +333,7 @@ START_TEST(nodes_allow_only_label_and_taint_changes)
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         response_free(&response);
         ask(&rig, cases[i].method, cases[i].url,
-            strcmp(cases[i].method, "PATCH") == 0 ? MERGE : NULL, cases[i].body, &response);
+            string_equal(cases[i].method, "PATCH") ? MERGE : NULL, cases[i].body, &response);
         ck_assert_msg(response.status == cases[i].status, "%zu: %d %s", i, response.status,
                       response.text);
     }

@@ -340,7 +340,7 @@ static void expect_events_to_fit(struct rig_connection *watch, json_t *known, co
         const char *type = field_text(event, "type"),
                    *name = field_text(event, "object.metadata.name");
         const json_t *before = json_object_get(known, name);
-        ck_assert_msg((before == NULL) == (strcmp(type, "ADDED") == 0), "%s %s", type, name);
+        ck_assert_msg((before == NULL) == (string_equal(type, "ADDED")), "%s %s", type, name);
         ck_assert_str_ne(field_text(before, "metadata.resourceVersion"),
                          field_text(event, "object.metadata.resourceVersion"));
         watcher_apply(known, event);

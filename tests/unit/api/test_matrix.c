@@ -188,7 +188,7 @@ static const char *who_may(const struct route *route)
     char text[200];
     TEXT_FORMAT(text, "%s %s", http1_method_str(route->method), route->path);
     for (size_t i = 0; i < ARRAY_LENGTH(expectations); i++)
-        if (strcmp(expectations[i].route, text) == 0)
+        if (string_equal(expectations[i].route, text))
             return expectations[i].who;
     ck_abort_msg("add who may call \"%s\" to the expectations of this test", text);
     return "";
@@ -219,22 +219,22 @@ static bool is_among(const char *word, const char *words)
 static bool may_use(const struct role *role, const char *method, const struct resource *resource,
                     const char *in)
 {
-    bool writes = (strcmp(method, "GET") != 0 && !is_among(method, " HEAD OPTIONS ")) ||
+    bool writes = (!string_equal(method, "GET") && !is_among(method, " HEAD OPTIONS ")) ||
                   is_among(resource->subresource, " exec attach portforward build ");
     if (role->letter == 'O' || (role->letter == 'R' && !writes))
         return true;
-    if (role->namespace_name[0] != '\0' && strcmp(role->namespace_name, in) != 0)
+    if (role->namespace_name[0] != '\0' && !string_equal(role->namespace_name, in))
         return false;
     /* Within a namespace, the wildcard of cluster-admin includes no custom resource. */
-    if (strcmp(resource->prefix, GATEWAY_API) == 0)
+    if (string_equal(resource->prefix, GATEWAY_API))
         return edits_routes && role->level >= EDIT && role->letter != 's' && resource->namespaced &&
                resource->subresource[0] == '\0';
     if (is_among(resource->plural, " acmeaccounts acmeorders widgets gadgets "))
         return false;
-    if (!writes && resource->namespaced && strcmp(resource->subresource, "proxy") == 0)
+    if (!writes && resource->namespaced && string_equal(resource->subresource, "proxy"))
         return role->level >= (in[0] != '\0' ? EDIT : VIEW); /* No pod is outside a namespace. */
     if (!writes)
-        return role->level >= (strcmp(resource->plural, "secrets") == 0 ? EDIT : VIEW);
+        return role->level >= (string_equal(resource->plural, "secrets") ? EDIT : VIEW);
     if (!resource->namespaced || in[0] == '\0' ||
         is_among(resource->subresource, " status binding ") ||
         is_among(resource->plural,
@@ -364,7 +364,7 @@ static void take_record(void *context, bool is_rejected, struct bytes line)
     if (recorded.size_bytes == 0)
         memcpy(audit_id, id, sizeof(audit_id) - 1);
     for (size_t i = 0; i < ARRAY_LENGTH(stages); i++)
-        if (strncmp(stage, stages[i], strlen(stages[i])) == 0)
+        if (string_has_prefix(stage, stages[i]))
             buf_printf(&recorded, "%zu%s", i, strncmp(id, audit_id, 36) == 0 ? "" : "!");
 }
 
@@ -391,18 +391,17 @@ static void expect_records(const char *method, const char *path, int status)
     const char *all = status == 401 && !has_identity ? "1" : "02";
     /* What follows the path of a proxy is the pod's, however it is spelled. */
     const bool is_proxied =
-        status != 400 && strncmp(path, plain_path, strlen(plain_path)) == 0 &&
-        strstr(path, "/proxy/") != NULL &&
+        status != 400 && string_has_prefix(path, plain_path) && strstr(path, "/proxy/") != NULL &&
         (strstr(path, "/namespaces/") != NULL || strstr(path, "/nodes/") != NULL);
     char expected[4] = "";
     for (size_t i = 0; i < ARRAY_LENGTH(streams) && all[0] == '0'; i++)
-        if (strcmp(strrchr(plain_path, '/'), streams[i]) == 0 &&
+        if (string_equal(strrchr(plain_path, '/'), streams[i]) &&
             (!is_malformed || has_host || is_proxied))
             all = "012";
     for (; *all != '\0'; all++)
         if ((size_t)(*all - '0') != omitted_stage)
             expected[strlen(expected)] = *all;
-    if (strcmp(buf_text(&recorded), expected) != 0)
+    if (!string_equal(buf_text(&recorded), expected))
         ck_abort_msg("'%c': %s %s (%d) has records of the stages \"%s\", not \"%s\"", role->letter,
                      method, path, status, buf_text(&recorded), expected);
 }
@@ -446,7 +445,7 @@ static int status_of(const char *method, const char *path, const char *headers)
                                  "Host: x\r\nUser-Agent: second\r\nShoal-User: admin * x\r\n\r\n";
     struct rig_connection connection;
     struct buf text = BUF_INIT;
-    bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+    bool reads = string_equal(method, "GET") || string_equal(method, "HEAD");
     buf_printf(&text, "%s %s%s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: 0\r\n\r\n%s", method,
                path, reads ? "" : "?dryRun=All&timeoutSeconds=-1", buf_text(&identity), headers,
                second);
@@ -517,7 +516,7 @@ static void attack(const char *method, const char *path)
     char text[600];
     for (size_t i = 0; i < ARRAY_LENGTH(spellings); i++) {
         TEXT_FORMAT(text, "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
-        is_malformed = strcmp(spellings[i][0], "/") != 0 || strcmp(spellings[i][1], "/") != 0;
+        is_malformed = !string_equal(spellings[i][0], "/") || !string_equal(spellings[i][1], "/");
         expect_rejected(method, text, "");
     }
     is_malformed = false;
@@ -568,7 +567,7 @@ static void expect_resource(const char *method, const struct resource *resource,
                             bool attacks)
 {
     static const char *const scopes[] = {"", "shop", "other"};
-    bool is_namespace = strcmp(resource->plural, "namespaces") == 0 && named;
+    bool is_namespace = string_equal(resource->plural, "namespaces") && named;
     for (size_t i = 0; i < (resource->namespaced || is_namespace ? ARRAY_LENGTH(scopes) : 1); i++) {
         char path[300];
         bool inside = i > 0 && !is_namespace;
@@ -608,9 +607,9 @@ START_TEST(every_route_admits_exactly_its_roles)
         const char *who = who_may(route), *method = http1_method_str(route->method);
         struct buf path = BUF_INIT;
         fill(route->path, &path);
-        if (strcmp(who, AS_RESOURCE) != 0)
+        if (!string_equal(who, AS_RESOURCE))
             expect(method, buf_text(&path), strchr(who, letter) != NULL, true);
-        for (size_t i = 0; i < ARRAY_LENGTH(own_groups) && strcmp(who, AS_RESOURCE) == 0; i++)
+        for (size_t i = 0; i < ARRAY_LENGTH(own_groups) && string_equal(who, AS_RESOURCE); i++)
             for (int named = 0; named < 2 && strstr(route->path, own_groups[i].prefix); named++)
                 expect_resource(method, &own_groups[i], named, true);
         buf_fini(&path);
@@ -682,7 +681,7 @@ static void expect_gateway_api(void)
         const struct resource object = {GATEWAY_API, kind->plural, "", kind->namespaced};
         const struct resource status = {GATEWAY_API, kind->plural, "status", kind->namespaced};
         for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
-            expect_resource(methods[i], &object, strcmp(methods[i], "POST") != 0, false);
+            expect_resource(methods[i], &object, !string_equal(methods[i], "POST"), false);
         expect_resource("GET", &object, false, false);
         for (size_t i = 0; i < 3; i++)
             expect_resource(methods[i], &status, true, false);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -68,7 +69,7 @@ END_TEST
 static const json_t *find(const json_t *list, const char *path, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(field_text(json_array_get(list, i), path), text) == 0)
+        if (string_equal(field_text(json_array_get(list, i), path), text))
             return json_array_get(list, i);
     ck_abort_msg("no item has %s = %s", path, text);
     return NULL;

@@ -51,7 +51,7 @@ static void call(const char *method, const char *url, const char *body)
 {
     struct response response;
     ask(&rig, method, url,
-        strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : "application/yaml", body,
+        string_equal(method, "PATCH") ? "application/merge-patch+json" : "application/yaml", body,
         &response);
     ck_assert_msg(response.status < 300, "%s %s: %s", method, url, response.text);
     response_free(&response);

@@ -169,7 +169,7 @@ START_TEST(causes_name_fields)
     for (size_t i = 0; i < json_array_size(causes); i++) {
         const char *field = json_string_value(json_object_get(json_array_get(causes, i), "field"));
         named = named ||
-                (field != NULL && strcmp(field, "spec.template.spec.containers[0].image") == 0);
+                (field != NULL && string_equal(field, "spec.template.spec.containers[0].image"));
     }
     ck_assert_msg(named, "%s", response.text);
 }

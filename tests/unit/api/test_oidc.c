@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -56,9 +55,9 @@ static void serve(const struct fake_request *request, struct fake_response *repl
 {
     if (provider.is_down) {
         reply->failure = "refused";
-    } else if (strcmp(request->target, "/realm/.well-known/openid-configuration") == 0) {
+    } else if (string_equal(request->target, "/realm/.well-known/openid-configuration")) {
         reply->raw = provider.redirect;
-    } else if (strcmp(request->target, "/moved") == 0) {
+    } else if (string_equal(request->target, "/moved")) {
         provider.fetches_count++;
         reply->json =
             json_pack("{s:s, s:s, s:s, s:s}", "issuer", provider.issuer, "jwks_uri",
@@ -93,7 +92,7 @@ static void sign(size_t key_index, const char *changes)
 static int as_user(const char *method, const char *url)
 {
     return ask_as(&rig, buf_text(&token), "", method, url,
-                  strcmp(method, "POST") == 0 ? "{}" : NULL, &response);
+                  string_equal(method, "POST") ? "{}" : NULL, &response);
 }
 
 static void bind_group(const char *url, const char *role, const char *group)

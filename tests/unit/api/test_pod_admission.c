@@ -108,7 +108,7 @@ static void teardown(void)
 __attribute__((format(printf, 4, 5))) static void call(const char *method, const char *url,
                                                        int status, const char *format, ...)
 {
-    const bool patches = strcmp(method, "PATCH") == 0;
+    const bool patches = string_equal(method, "PATCH");
     struct buf body = BUF_INIT;
     va_list arguments;
     va_start(arguments, format);
@@ -125,7 +125,7 @@ __attribute__((format(printf, 4, 5))) static void call(const char *method, const
     ck_assert_msg(response.status == status, "%s %s: %d\n%.900s", method, url, response.status,
                   response.text);
     buf_fini(&body);
-    if (strcmp(method, "GET") != 0)
+    if (!string_equal(method, "GET"))
         rig_turn(&rig, 1500);
 }
 #define GET(url)        call("GET", url, 200, "%s", "")

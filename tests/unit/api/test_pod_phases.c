@@ -118,11 +118,11 @@ static void expect_events(const char *expected, int exit_code)
     const char *last = "";
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *pod = json_object_get(json_array_get(events, i), "object");
-        if (strcmp(field_text(pod, "metadata.uid"), pod_uid) != 0)
+        if (!string_equal(field_text(pod, "metadata.uid"), pod_uid))
             continue;
-        if (strcmp(last, field_text(pod, "status.phase")) != 0)
+        if (!string_equal(last, field_text(pod, "status.phase")))
             buf_printf(&phases, "%s ", last = field_text(pod, "status.phase"));
-        if (strcmp(field_text(json_array_get(events, i), "type"), "DELETED") == 0) {
+        if (string_equal(field_text(json_array_get(events, i), "type"), "DELETED")) {
             buf_append_text(&phases, "-");
             expect_end(pod, exit_code);
             ck_assert_str_ne(field_text(pod, "metadata.deletionTimestamp"), "");
@@ -293,7 +293,7 @@ static size_t records_count(void)
 START_TEST(the_record_is_deleted_with_its_pod)
 {
     given_running(_i);
-    ck_assert_uint_eq(records_count(), strcmp(owners[_i].url, PODS) == 0);
+    ck_assert_uint_eq(records_count(), string_equal(owners[_i].url, PODS));
     again("DELETE", pod_url, NULL, 200);
     rig_turn(&rig, 2000);
     exits(WIRE_ASSIGNMENT_STATE_RELEASED, 0);
@@ -431,7 +431,7 @@ static size_t events_count(const char *name)
     json_t *events = watcher_take(&watch, NULL);
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(events); i++)
-        count += strcmp(field_text(json_array_get(events, i), "object.metadata.name"), name) == 0;
+        count += string_equal(field_text(json_array_get(events, i), "object.metadata.name"), name);
     json_decref(events);
     return count;
 }

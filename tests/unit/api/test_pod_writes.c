@@ -67,7 +67,7 @@ static void send_as(const char *method, const char *url, const char *type, const
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    send_as(method, url, strcmp(method, "PATCH") == 0 ? MERGE : NULL, body, status);
+    send_as(method, url, string_equal(method, "PATCH") ? MERGE : NULL, body, status);
 }
 
 static void settle(void)

@@ -49,7 +49,7 @@ static const json_t *look(const json_t *json, const char *path)
 static void expect_at(const json_t *json, const char *path, const char *expected)
 {
     const char *text = json_string_value(look(json, path));
-    ck_assert_msg(text != NULL && strcmp(text, expected) == 0, "%s: %s, not %s", path,
+    ck_assert_msg(text != NULL && string_equal(text, expected), "%s: %s, not %s", path,
                   text != NULL ? text : "nothing", expected);
 }
 

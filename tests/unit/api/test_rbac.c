@@ -170,7 +170,7 @@ static const struct {
 START_TEST(a_binding_gives_its_role_to_its_subjects)
 {
     char url[200];
-    bool whole = strcmp(bindings[_i].bindings, "clusterrolebindings") == 0;
+    bool whole = string_equal(bindings[_i].bindings, "clusterrolebindings");
     TEXT_FORMAT(url, RBAC "/%s%s", whole ? "" : "namespaces/default/", bindings[_i].bindings);
     again("POST", url, bindings[_i].body, 201);
     int status =

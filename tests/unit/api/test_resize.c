@@ -82,7 +82,7 @@ static void send_as(const char *method, const char *url, const char *type, const
 
 static void request(const char *method, const char *url, const char *body, int status)
 {
-    send_as(method, url, strcmp(method, "PATCH") == 0 ? STRATEGIC : NULL, body, status);
+    send_as(method, url, string_equal(method, "PATCH") ? STRATEGIC : NULL, body, status);
 }
 
 static void create(const char *url, const char *body)

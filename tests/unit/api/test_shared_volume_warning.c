@@ -240,7 +240,7 @@ static bool put_sharer(const char *method, const char *name, const char *project
                 "\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":{\"volumes\":[{"
                 "\"name\":\"v\"," ONCE "}],\"containers\":[{\"name\":\"c\",%s}]}}}}",
                 name, project, name, name, container);
-    ask(&rig, method, strcmp(method, "PUT") == 0 ? url : DEPLOYMENTS, NULL, body, &response);
+    ask(&rig, method, string_equal(method, "PUT") ? url : DEPLOYMENTS, NULL, body, &response);
     ck_assert_msg(response.status / 100 == 2, "%s", response.text);
     bool is_warned = strstr(response.head, "SecondWriter: ") != NULL;
     response_free(&response);

@@ -382,7 +382,7 @@ START_TEST(every_kind_with_a_status_has_the_subresource)
         again("GET", url, NULL, 200);
         const json_t *found = field_find(field_at(response.json, "resources"), "name", name);
         ck_assert_msg((found != NULL) == has_status, "%s", name);
-        ck_assert(found == NULL || strcmp(field_text(found, "kind"), kind->name) == 0);
+        ck_assert(found == NULL || string_equal(field_text(found, "kind"), kind->name));
     }
 }
 END_TEST

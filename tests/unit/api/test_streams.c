@@ -5,6 +5,7 @@
 
 #include "api_internal.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "client.h"
 
 static struct rig rig;
@@ -108,7 +109,7 @@ static size_t upgrade(const char *url, const char *protocol)
     put_request(&client, "GET", url, buf_text(&headers), "");
     buf_fini(&headers);
     const char *text = buf_text(&client.output);
-    ck_assert_msg(strncmp(text, "HTTP/1.1 101", 12) == 0, "%s", text);
+    ck_assert_msg(string_has_prefix(text, "HTTP/1.1 101"), "%s", text);
     ck_assert_int_eq(strstr(text, "Sec-WebSocket-Protocol") != NULL, protocol[0] != '\0');
     return (size_t)(strstr(text, "\r\n\r\n") + 4 - text);
 }

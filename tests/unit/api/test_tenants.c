@@ -49,7 +49,7 @@ static int send_with(const char *token, const char *headers, const char *method,
 static void expect(const char *token, const char *method, const char *url, const char *body,
                    int status)
 {
-    const int got = send_with(token, strcmp(method, "PATCH") == 0 ? MERGE : "", method, url, body);
+    const int got = send_with(token, string_equal(method, "PATCH") ? MERGE : "", method, url, body);
     ck_assert_msg(got == status, "%s %s: %d %.500s", method, url, got, response.text);
 }
 
@@ -122,7 +122,7 @@ static void expect_unchanged(const char *before, const char *what)
 {
     rig_turn(&rig, 10);
     char *after = observe_bank();
-    ck_assert_msg(strcmp(before, after) == 0, "after %s: %s, not %s", what, after, before);
+    ck_assert_msg(string_equal(before, after), "after %s: %s, not %s", what, after, before);
     free(after);
 }
 

@@ -163,7 +163,7 @@ static const char *summary(void)
         const json_t *event = json_array_get(events, i);
         const char *name = field_text(event, "object.metadata.name");
         size_t used = strlen(text);
-        if (strcmp(name, "kube-root-ca.crt") == 0) {
+        if (string_equal(name, "kube-root-ca.crt")) {
             json_array_remove(events, i);
             continue;
         }
@@ -437,7 +437,7 @@ static size_t count_of(const char *type)
 {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(events); i++)
-        count += strcmp(field_text(json_array_get(events, i), "type"), type) == 0;
+        count += string_equal(field_text(json_array_get(events, i), "type"), type);
     return count;
 }
 

@@ -105,11 +105,11 @@ static void check_event(const struct informer *informer, const json_t *event)
     const char *type = field_text(event, "type");
     const json_t *object = json_object_get(event, "object");
     const json_t *before = json_object_get(informer->known, field_text(object, "metadata.name"));
-    if (before != NULL && strcmp(type, "DELETED") != 0)
+    if (before != NULL && !string_equal(type, "DELETED"))
         ck_assert_int_ge(atoi(field_text(object, "data.number")),
                          atoi(field_text(before, "data.number")));
     if (informer->is_exact)
-        ck_assert_msg((before == NULL) == (strcmp(type, "ADDED") == 0),
+        ck_assert_msg((before == NULL) == (string_equal(type, "ADDED")),
                       "%s?%s: unexpected %s of %s", informer->url, informer->selector, type,
                       field_text(object, "metadata.name"));
 }
@@ -120,7 +120,7 @@ static void receive(struct informer *informer)
     size_t i = 0;
     json_array_foreach(events, i, event)
     {
-        if (strcmp(field_text(event, "type"), "ERROR") == 0) {
+        if (string_equal(field_text(event, "type"), "ERROR")) {
             ck_assert(!informer->is_exact);
             rig_hang_up(&informer->watch);
             informer->listed = false;

@@ -8,7 +8,6 @@
 
 #include "../core/existing_object.h"
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -174,18 +173,18 @@ static void assert_subresource_denied(const struct subresource *subresource, con
     TEXT_FORMAT(url, "%s/%s", object_url, subresource->name);
     for (size_t i = 0; i < subresource->methods_count; i++) {
         const enum http1_method method = subresource->methods[i];
-        const bool is_whole = strcmp(subresource->name, "status") == 0 ||
-                              strcmp(subresource->name, "approval") == 0 ||
-                              strcmp(subresource->name, "resize") == 0;
+        const bool is_whole = string_equal(subresource->name, "status") ||
+                              string_equal(subresource->name, "approval") ||
+                              string_equal(subresource->name, "resize");
         const bool connects =
-            subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
+            subresource->rule == RULE_RESOURCE_CREATE || string_equal(subresource->name, "proxy");
         if (method == HTTP1_HEAD || (method == HTTP1_GET && !connects) ||
-            strcmp(subresource->name, "plan") == 0) /* It only reads. */
+            string_equal(subresource->name, "plan")) /* It only reads. */
             continue;
         assert_denied(http1_method_str(method), url, method == HTTP1_PATCH ? MERGE : NULL,
-                      is_whole                                  ? object
-                      : strcmp(subresource->name, "scale") == 0 ? scale
-                                                                : other);
+                      is_whole                                   ? object
+                      : string_equal(subresource->name, "scale") ? scale
+                                                                 : other);
     }
 }
 
@@ -243,11 +242,11 @@ START_TEST(every_write_of_every_kind_is_admitted)
         json_decref(response.json);
         response.json = node;
         assert_kind_denied(kind, collection, NULL);
-    } else if (sample != NULL && strcmp(kind->group, "admissionregistration.k8s.io") != 0) {
+    } else if (sample != NULL && !string_equal(kind->group, "admissionregistration.k8s.io")) {
         CONFIGURE(MUTATING, WEBHOOK("patch", ""));
         POST(collection, sample, 201);
         for (size_t i = 0; i < json_array_size(reviews); i++) /* The others are its dependents. */
-            ck_assert_int_eq(strcmp(reviewed(i, "resource.resource"), kind->plural) == 0, i == 0);
+            ck_assert_int_eq(string_equal(reviewed(i, "resource.resource"), kind->plural), i == 0);
         ck_assert_str_eq(at(&response, "metadata.annotations.mutated"), "yes");
         char *created = strdup(response.text);
         CALL("DELETE", MUTATING "/a", NULL, "", 200);

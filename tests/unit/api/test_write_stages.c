@@ -41,7 +41,7 @@ static size_t reviews_count; /* For the waiting write. */
 
 static void serve(const struct fake_request *request, struct fake_response *reply)
 {
-    reviews_count += strcmp(field_text(request->json, "request.options.fieldManager"), "w") == 0;
+    reviews_count += string_equal(field_text(request->json, "request.options.fieldManager"), "w");
     reply->delay_ms = is_slow ? DELAY_MS : 0;
     reply->json =
         json_pack("{s:s, s:s, s:{s:s, s:b, s:[s]}}", "apiVersion", "admission.k8s.io/v1", "kind",

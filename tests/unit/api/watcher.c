@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 
 void watcher_open(struct rig *rig, struct rig_connection *watch, const char *url, const char *query,
@@ -22,8 +23,8 @@ json_t *watcher_take(struct rig_connection *watch, bool *ret_ended)
     api_flush(watch->rig->api);
     const char *text = buf_text(&watch->output);
     unsigned long size_bytes = 1;
-    if (strncmp(text, "HTTP/", 5) == 0) {
-        ck_assert_msg(strncmp(text, "HTTP/1.1 200 ", 13) == 0, "%s", text);
+    if (string_has_prefix(text, "HTTP/")) {
+        ck_assert_msg(string_has_prefix(text, "HTTP/1.1 200 "), "%s", text);
         text = strstr(text, "\r\n\r\n") + 4;
     }
     while (*text != '\0' && size_bytes > 0) {
@@ -42,9 +43,9 @@ json_t *watcher_take(struct rig_connection *watch, bool *ret_ended)
 void watcher_apply(json_t *known, const json_t *event)
 {
     const char *name = field_text(event, "object.metadata.name"), *type = field_text(event, "type");
-    if (strcmp(type, "DELETED") == 0)
+    if (string_equal(type, "DELETED"))
         json_object_del(known, name);
-    else if (strcmp(type, "BOOKMARK") != 0)
+    else if (!string_equal(type, "BOOKMARK"))
         json_object_set(known, name, json_object_get(event, "object"));
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/limit.h"
+#include "base/text.h"
 
 static char documentation[32768];
 
@@ -45,7 +46,7 @@ START_TEST(the_warning_begins_at_80_percent)
     const char *start = warnings[_i].start;
     limit_describe(LIMIT_OBJECTS, warnings[_i].usage, &text);
     ck_assert_int_eq(text.size_bytes > 0, start[0] != '\0');
-    ck_assert_msg(strncmp(buf_text(&text), start, strlen(start)) == 0, "%s", buf_text(&text));
+    ck_assert_msg(string_has_prefix(buf_text(&text), start), "%s", buf_text(&text));
     buf_fini(&text);
 }
 END_TEST

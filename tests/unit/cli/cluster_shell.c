@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "fake.h"
 #include "model/encoding/json_field.h"
@@ -132,10 +133,10 @@ int ready_pods(int via, const char *app, int on)
     ck_assert_ptr_nonnull(list);
     JSON_ARRAY_FOREACH (pod, json_object_get(list, "items")) {
         const json_t *ready = field_find(field_at(pod, "status.conditions"), "type", "Ready");
-        count += strcmp(field_text(ready, "status"), "True") == 0 &&
+        count += string_equal(field_text(ready, "status"), "True") &&
                  field_at(pod, "metadata.deletionTimestamp") == NULL &&
-                 (app == NULL || strcmp(field_text(pod, "metadata.labels.app"), app) == 0) &&
-                 (on == 0 || strcmp(field_text(pod, "spec.nodeName"), nodes[on].rig.name) == 0);
+                 (app == NULL || string_equal(field_text(pod, "metadata.labels.app"), app)) &&
+                 (on == 0 || string_equal(field_text(pod, "spec.nodeName"), nodes[on].rig.name));
     }
     return count;
 }
@@ -161,7 +162,7 @@ const char *workload_manifest(struct workload workload)
     buf_clear(&text);
     buf_printf(&text, "{apiVersion: apps/v1, kind: %s, metadata: {%s name: %s}, spec: {%s ", kind,
                or_else(workload.metadata, ""), name, or_else(workload.spec, ""));
-    if (strcmp(kind, "DaemonSet") != 0)
+    if (!string_equal(kind, "DaemonSet"))
         buf_printf(&text, "replicas: %d, ", workload.replicas);
     buf_printf(&text,
                "selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: %s}}, "

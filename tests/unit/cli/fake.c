@@ -231,7 +231,7 @@ static void describe_server(const struct cli_server *server)
 int fake_transport_make(uv_loop_t *loop, const struct cli_server *server,
                         struct cli_transport *ret_transport, struct error *error)
 {
-    if (strcmp(server->address, "nowhere") == 0)
+    if (string_equal(server->address, "nowhere"))
         return error_set(error, ERROR_UNAVAILABLE, "no agent answers at nowhere");
     agent.loop = loop;
     describe_server(server);
@@ -268,11 +268,11 @@ size_t fake_opened_count(void)
 
 static const char *fake_environment(const char *name)
 {
-    return strcmp(name, "SHOAL_SERVER") == 0 ? fake_server_variable
-           : strcmp(name, "HOME") == 0       ? fake_home
-           : strcmp(name, "EDITOR") == 0     ? fake_editor
-           : strcmp(name, "KUBECONFIG") == 0 ? fake_kubeconfig_variable
-                                             : NULL;
+    return string_equal(name, "SHOAL_SERVER") ? fake_server_variable
+           : string_equal(name, "HOME")       ? fake_home
+           : string_equal(name, "EDITOR")     ? fake_editor
+           : string_equal(name, "KUBECONFIG") ? fake_kubeconfig_variable
+                                              : NULL;
 }
 
 static wall_ms_t fake_now(void)
@@ -319,7 +319,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     (void)fclose(io.err);
     ck_assert_msg(agent.next == script_count, "only %zu of %zu requests were made; stderr: %s",
                   agent.next, script_count, run.err);
-    ck_assert_msg(run.code != 0 || argc < 2 || strcmp(copies[1], "restore") != 0 ||
+    ck_assert_msg(run.code != 0 || argc < 2 || !string_equal(copies[1], "restore") ||
                       strstr(run.out, " skipped") == NULL,
                   "a restore that skipped something has succeeded: %s", run.out);
     run.opened_count = agent.opened_count;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 
 struct misuse {
     const char *arguments[6];
@@ -69,7 +70,7 @@ START_TEST(test_invalid_command_lines)
     /* An unknown kind may be a custom resource. */
     const struct fake_exchange discovery = {
         .request = "GET /apis", .status = 200, .body = "{\"groups\":[]}"};
-    bool asks = strcmp(misuse->arguments[0], "get") == 0 && misuse->code == 1;
+    bool asks = string_equal(misuse->arguments[0], "get") && misuse->code == 1;
     struct fake_run run = fake_run_list(&discovery, asks, misuse->arguments);
     EXPECT_HAS(run.err, misuse->says);
     ck_assert_int_eq(run.code, misuse->code);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "fake.h"
 
@@ -23,7 +24,7 @@ START_TEST(apply_is_idempotent_and_every_node_shows_the_same_pods)
     EXPECT_MATCH(APPLY(3, WORKLOAD(.replicas = 10)), "unchanged");
     cluster_run(3000);
     for (int n = 1; n <= NODES; n++)
-        ck_assert(strcmp(SHOAL(n, LIST_PODS), before) == 0);
+        ck_assert(string_equal(SHOAL(n, LIST_PODS), before));
 }
 END_TEST
 

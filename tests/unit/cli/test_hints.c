@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/limit.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cli/cli.h"
 #include "problems/hints.h"
 
@@ -113,7 +113,7 @@ static void expect_runnable(int hint, const struct hint_names *names)
             ck_assert_msg(strspn(c, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") < 2 && !strchr("<>[]{}", *c),
                           "%s", part);
         /* The program adds `doctor` to the client's commands. It takes no arguments here. */
-        if (is_command && strcmp(part, "shoal doctor") != 0)
+        if (is_command && !string_equal(part, "shoal doctor"))
             expect_accepted(part);
     }
     mem_free(text);

@@ -134,7 +134,7 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
     const struct fake_exchange script[] = {
         {.status = 200, .body = body}, NO_WORKLOADS, NOTHING, NOTHING, NO_ONE_OFFS, NO_USERS};
     const bool lists_users =
-        !origins[_i].is_refused && strcmp(origins[_i].option, "--volumes") == 0;
+        !origins[_i].is_refused && string_equal(origins[_i].option, "--volumes");
     struct fake_run run = fake_run_list(
         script,
         lists_users              ? 17

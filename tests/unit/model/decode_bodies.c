@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/kind.h"
@@ -52,7 +53,7 @@ static void print_kinds(void)
 int main(int argument_count, char **arguments)
 {
     uint8_t head[4];
-    if (argument_count > 1 && strcmp(arguments[1], "--kinds") == 0) {
+    if (argument_count > 1 && string_equal(arguments[1], "--kinds")) {
         print_kinds();
         return 0;
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 
 char *read_file(const char *path, size_t *ret_size_bytes)
 {
@@ -36,7 +37,7 @@ char **list_files(const char *directory, const char *suffix, size_t *ret_count)
     while ((entry = readdir(open)) != NULL) {
         size_t name_count = strlen(entry->d_name), suffix_count = strlen(suffix);
         if (name_count <= suffix_count ||
-            strcmp(entry->d_name + name_count - suffix_count, suffix) != 0)
+            !string_equal(entry->d_name + name_count - suffix_count, suffix))
             continue;
         struct buf path = BUF_INIT;
         buf_printf(&path, "%s/%s", directory, entry->d_name);
@@ -104,7 +105,7 @@ void expect_page(const char *path, struct buf *page)
     }
     size_t size_bytes;
     char *published = read_file(path, &size_bytes);
-    ck_assert_msg(strcmp(published, buf_text(page)) == 0,
+    ck_assert_msg(string_equal(published, buf_text(page)),
                   "%s is out of date; SHOAL_UPDATE_GOLDEN=1 regenerates it", path);
     mem_free(published);
 }

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/cel.h"
 #include "support.h"
 
@@ -37,7 +37,7 @@ static const char *run(const char *source, const struct cel_variable *variables,
     if (variables->type_name != NULL &&
         cel_estimate_cost(program, variables, 1, &budget) > 10000000)
         text = "estimated rule cost exceeds";
-    else if (strcmp(cel_program_type(program), "bool") == 0)
+    else if (string_equal(cel_program_type(program), "bool"))
         text = cel_evaluate(evaluation, program, &result, &error) < 0 ? error.message
                : json_is_true(result)                                 ? "true"
                                                                       : "false";
@@ -64,7 +64,7 @@ static bool agrees(const json_t *row, const json_t *self)
     /* Shoal reports only the first syntax error. */
     const bool is_same = strstr(result, "Syntax error") != NULL
                              ? string_has_prefix(expected, result)
-                             : strcmp(expected, result) == 0;
+                             : string_equal(expected, result);
     if (is_same && (json_is_string(recorded) || cost == expected_cost))
         return true;
     fprintf(stderr, "%s\n  expected %s (cost %lld)\n  but got  %s (cost %lld)\n", expression,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "model/load.h"
 #include "model/pod/process.h"
 
@@ -224,7 +225,7 @@ END_TEST
 static const char *value_of(const struct model_process *process, const char *name)
 {
     for (size_t i = 0; i < process->env_count; i++)
-        if (strcmp(process->env[i].key, name) == 0)
+        if (string_equal(process->env[i].key, name))
             return process->env[i].value;
     return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/encoding/yaml_writer.h"
 
@@ -90,14 +91,14 @@ START_TEST(plain_scalars_match_kubernetes_tools)
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct model_documents documents = parse(cases[i].yaml);
-        if (strcmp(cases[i].json, "[~]") == 0) {
+        if (string_equal(cases[i].json, "[~]")) {
             ck_assert_uint_eq(documents.count, 0);
-        } else if (strcmp(cases[i].json, "[-]") == 0) {
+        } else if (string_equal(cases[i].json, "[-]")) {
             ck_assert(json_is_null(json_array_get(documents.items[0].json, 0)));
         } else {
             ck_assert_uint_eq(documents.count, 1);
             char *json = compact(documents.items[0].json);
-            ck_assert_msg(strcmp(json, cases[i].json) == 0, "%s gives %s", cases[i].yaml, json);
+            ck_assert_msg(string_equal(json, cases[i].json), "%s gives %s", cases[i].yaml, json);
             mem_free(json);
         }
         model_documents_fini(&documents);

@@ -8,6 +8,7 @@
 #include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
@@ -31,7 +32,7 @@ static void expect_written(void (*write)(const json_t *, struct buf *), const js
     struct buf ours = BUF_INIT;
     char *theirs = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY | flags);
     write(json, &ours);
-    if (strcmp(buf_text(&ours), theirs) != 0)
+    if (!string_equal(buf_text(&ours), theirs))
         ck_abort_msg("wrote %.500s instead of %.500s", buf_text(&ours), theirs);
     buf_fini(&ours);
     free(theirs);

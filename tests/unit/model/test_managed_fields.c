@@ -89,11 +89,11 @@ static void write(struct run *run, const struct step *step)
     if (step->how != UPDATE) {
         change.config = config;
         managed = model_apply_managed(&change, &writer, step->how == FORCE ? NULL : note, run);
-    } else if (strcmp(step->manager, UNTRACKED) != 0) {
+    } else if (!string_equal(step->manager, UNTRACKED)) {
         change.request = wanted;
         managed = model_update_managed(&change, &writer);
     }
-    ck_assert_msg(strcmp(buf_text(&run->conflicts), step->conflicts ? step->conflicts : "") == 0,
+    ck_assert_msg(string_equal(buf_text(&run->conflicts), step->conflicts ? step->conflicts : ""),
                   "%s by %s: conflicts %s", step->body, step->manager, buf_text(&run->conflicts));
     if (run->conflicts.size_bytes == 0) {
         model_object_set_managed(&object, managed);

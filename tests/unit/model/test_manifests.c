@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "support.h"
 
 static void compare_or_write(const char *yaml_path, const struct buf *description)
@@ -22,7 +23,7 @@ static void compare_or_write(const char *yaml_path, const struct buf *descriptio
     }
     size_t expected_bytes;
     char *expected = read_file(buf_text(&path), &expected_bytes);
-    ck_assert_msg(strcmp(expected, buf_text(description)) == 0,
+    ck_assert_msg(string_equal(expected, buf_text(description)),
                   "%s says\n%.3000s\nbut %s expects\n%.3000s", yaml_path, buf_text(description),
                   buf_text(&path), expected);
     mem_free(expected);
@@ -98,8 +99,8 @@ static void describe_later_rounds(json_t *document, struct buf *description)
             const struct model_issue *issue = &issues.items[i];
             bool is_known = first || issue->warning ||
                             json_object_get(seen, issue->message) != NULL ||
-                            strcmp(issue->message, "is required") == 0 ||
-                            strcmp(issue->message, "must not be empty") == 0;
+                            string_equal(issue->message, "is required") ||
+                            string_equal(issue->message, "must not be empty");
             if (!is_known)
                 buf_printf(description, "%s: %s\n", issue->path, issue->message);
             json_object_set(seen, issue->message, json_true());
@@ -212,8 +213,8 @@ START_TEST(limits_are_enforced)
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         char *complaint =
             first_complaint(cases[i].text, strlen(cases[i].text), NULL, &cases[i].limits);
-        ck_assert_msg(strncmp(complaint, cases[i].complaint, strlen(cases[i].complaint)) == 0,
-                      "%s: %s", cases[i].text, complaint);
+        ck_assert_msg(string_has_prefix(complaint, cases[i].complaint), "%s: %s", cases[i].text,
+                      complaint);
         mem_free(complaint);
     }
 }
@@ -363,7 +364,7 @@ START_TEST(immutable_fields_cannot_change)
         int allowed = update(cases[i].before, cases[i].after, &issues);
         ck_assert_int_eq(allowed, cases[i].path == NULL ? 0 : -1);
         /* A Pod's error is about its spec, and the message names the field. */
-        if (cases[i].path != NULL && strcmp(issues.items[0].path, cases[i].path) != 0)
+        if (cases[i].path != NULL && !string_equal(issues.items[0].path, cases[i].path))
             ck_assert_ptr_eq(strstr(issues.items[0].message, cases[i].path),
                              issues.items[0].message);
         model_issues_fini(&issues);

@@ -4,6 +4,7 @@
 
 #include "../../../src/model/validation/own_names.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "model/schema/explain.h"
 #include "support.h"
 
@@ -181,7 +182,7 @@ static const char *const meanings[][2] = {
 static const char *meaning_of(const char *name)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(meanings); i++)
-        if (strcmp(meanings[i][0], name) == 0)
+        if (string_equal(meanings[i][0], name))
             return meanings[i][1];
     ck_abort_msg("add %s to `meanings`", name);
     return "";
@@ -204,7 +205,7 @@ static void write_fields(const struct model_schema_object *object, const char *p
         model_explain_field(field, page);
         buf_append_text(page, " |\n");
         buf_append_text(&path, field->shape == MODEL_SHAPE_LIST ? "[]." : ".");
-        if (field->object != NULL && strcmp(field->name, "template") != 0)
+        if (field->object != NULL && !string_equal(field->name, "template"))
             write_fields(field->object, buf_text(&path), page);
     }
 }
@@ -218,7 +219,7 @@ START_TEST(the_page_of_kinds_is_current)
                            "see [Supported fields](fields.md).\n");
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        if (strcmp(kind->group, "shoal.dev") != 0)
+        if (!string_equal(kind->group, "shoal.dev"))
             continue;
         if (kind->schema == NULL) {
             buf_printf(&records, "| %s | `%s` | %s |\n", kind->name, kind->plural,

@@ -101,9 +101,9 @@ static void write_rows(const struct model_schema_object *object, const char *pat
         else if (field->support == MODEL_REJECTED && field->default_value != NULL)
             buf_printf(table, "; %s is accepted", field->default_value);
         buf_append_text(table, " |\n");
-        if (field->object != NULL && strcmp(field->name, "template") != 0 &&
-            strcmp(field->name, "initContainers") != 0 &&
-            (path[0] == '\0' || strcmp(field->name, "spec") != 0))
+        if (field->object != NULL && !string_equal(field->name, "template") &&
+            !string_equal(field->name, "initContainers") &&
+            (path[0] == '\0' || !string_equal(field->name, "spec")))
             write_rows(field->object, buf_text(&name), table);
         buf_fini(&name);
     }

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "model/decode/service_range.h"
 #include "model/kind.h"
 #include "model/pod/expand.h"
@@ -341,7 +342,7 @@ END_TEST
 
 static const char *lookup(const char *name, void *context)
 {
-    return strcmp(name, "A") == 0 ? "value" : strcmp(name, "B") == 0 ? "$(A)" : NULL;
+    return string_equal(name, "A") ? "value" : string_equal(name, "B") ? "$(A)" : NULL;
 }
 
 START_TEST(variables_are_expanded_once)

@@ -1,8 +1,8 @@
 #include "expiry.h"
 
 #include "agent_internal.h"
-#include "base/ascii.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "copies.h"
 #include "fetch_pod.h"
 #include "image/tree.h"

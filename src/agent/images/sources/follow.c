@@ -66,8 +66,9 @@ int follower_list(struct follower *follower, const char *id, const atomic_bool *
     if (request_tree_file(follower, &request, id, error) < 0)
         return -1;
     image_tree_id(follower->image, bytes_of_buf(listing), found);
-    return strcmp(found, id) == 0 ? 0
-                                  : error_set(error, ERROR_CORRUPT, "the list of files is damaged");
+    return string_equal(found, id)
+               ? 0
+               : error_set(error, ERROR_CORRUPT, "the list of files is damaged");
 }
 
 uint64_t follower_locate(struct follower *follower, const struct image_tree_transfer *file)

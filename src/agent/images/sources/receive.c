@@ -120,7 +120,7 @@ static int replan(void *context, struct error *error)
     reception->planned_ms = monotonic_ms();
     reception->is_outdated = reception->plan.step != step ||
                              (reception->listing_id[0] != '\0' && upstream->listing[0] != '\0' &&
-                              strcmp(reception->listing_id, upstream->listing) != 0);
+                              !string_equal(reception->listing_id, upstream->listing));
     if (reception->is_outdated)
         return error_set(error, ERROR_UNAVAILABLE, "the plan has changed");
     atomic_store(&reception->follower.upstream, upstream->node);
@@ -139,7 +139,7 @@ static int watch_files(void *context, struct error *error)
     struct reception *reception = context;
     if (replan(reception, error) < 0 || check_space(reception, error) < 0)
         return -1;
-    if (strcmp(reception->own.listing, reception->listing_id) != 0) {
+    if (!string_equal(reception->own.listing, reception->listing_id)) {
         memcpy(reception->own.listing, reception->listing_id, sizeof(reception->listing_id));
         jobs_call(reception->agent->jobs, publish_on_loop, &reception->own);
     }

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "cluster/peer_request.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -90,7 +91,7 @@ static void weigh_volume(struct predecessors *search, const char *node, const ch
                   "node %s has the data of an earlier PVC of this name; run `shoal volume "
                   "adopt %s %s -n %s%s`, or delete that volume to start empty",
                   node, volume, search->key.name, search->key.namespace_name,
-                  strcmp(node, search->agent->name) == 0 ? "" : " --replace");
+                  string_equal(node, search->agent->name) ? "" : " --replace");
 }
 
 static void weigh_replica(struct predecessors *search, const char *node, uint64_t changed_ms)
@@ -109,7 +110,8 @@ static bool weigh_own_volume(void *context, const char *name, struct bytes about
     struct volume_inquiry inquiry;
     buf_auto_t path = BUF_INIT;
     volume_manifest_decode(about, &inquiry.manifest);
-    if (strcmp(inquiry.manifest.pvc, search->claim_key) != 0 || !volume_find(data_dir, name, &path))
+    if (!string_equal(inquiry.manifest.pvc, search->claim_key) ||
+        !volume_find(data_dir, name, &path))
         return true;
     if (!volume_facts_assess(search->agent, name, &inquiry))
         weigh_unknown(search, search->agent->name, "a related object is quarantined");
@@ -123,7 +125,7 @@ static bool weigh_own_replica(void *context, const struct replica *replica)
 {
     struct predecessors *search = context;
     struct volume_inquiry inquiry;
-    if (strcmp(replica->pvc, search->claim_key) == 0 &&
+    if (string_equal(replica->pvc, search->claim_key) &&
         volume_facts_replica_is_lost(search->agent, replica, &inquiry))
         weigh_replica(search, search->agent->name, replica->instant_wall_ms);
     return true;
@@ -148,7 +150,7 @@ static void list_peers_to_ask(void *owner, void *context)
 static bool may_be_predecessor(const struct predecessors *search, const json_t *copy)
 {
     return !json_is_false(field_at(copy, "lostClaim")) &&
-           strcmp(field_text(copy, "claim"), search->claim_key) == 0;
+           string_equal(field_text(copy, "claim"), search->claim_key);
 }
 
 static void weigh_peer(struct predecessors *search, const char *name, uint64_t node)

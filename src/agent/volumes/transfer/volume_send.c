@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/stream.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
@@ -104,7 +105,7 @@ bool volume_send_has_moved(const struct agent *agent, const char *volume)
         return false;
     CORE_OBJECTS_FOREACH (object, agent->core,
                           model_key_prefix(&model_kind_volumebinding, NULL, prefix))
-        if (MODEL_BINDING_OF(object, &binding) && strcmp(binding.volume, volume) == 0) {
+        if (MODEL_BINDING_OF(object, &binding) && string_equal(binding.volume, volume)) {
             proof = binding;
             count++;
         }

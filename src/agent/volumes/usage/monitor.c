@@ -105,7 +105,7 @@ static void add_cluster_state(const struct agent *agent, struct surveyed_volume 
     struct pvc_storage storage;
     json_auto_t *result = json_object();
     volume_review_describe(agent, volume->name, result);
-    volume->is_bound = strcmp(field_text(result, "state"), volume_state_name(VOLUME_BOUND)) == 0;
+    volume->is_bound = string_equal(field_text(result, "state"), volume_state_name(VOLUME_BOUND));
     volume->is_enforced = volume->dedicated_bytes > 0 &&
                           pvc_storage_read(agent, volume->claim_key, &storage) &&
                           storage.plan.is_limit;

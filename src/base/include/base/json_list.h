@@ -10,12 +10,13 @@
 #include "base/buf.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 /* Returns the index of the first item that is `text`, or the list's size. */
 static inline size_t json_list_index(const json_t *list, const char *text)
 {
     size_t i = 0;
-    while (i < json_array_size(list) && strcmp(json_text(json_array_get(list, i)), text) != 0)
+    while (i < json_array_size(list) && !string_equal(json_text(json_array_get(list, i)), text))
         i++;
     return i;
 }

@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "load/load.h"
 
@@ -93,9 +94,9 @@ static const char *claim_root(const struct conversion *conversion, const char *p
 {
     const char *root = path;
     JSON_OBJECT_FOREACH (other, is_written, conversion->binds) {
-        if (path_is_within(root, other) && strcmp(other, root) != 0 &&
+        if (path_is_within(root, other) && !string_equal(other, root) &&
             is_local(conversion, other) && (json_is_true(is_written) || is_missing(other)) &&
-            strcmp(other, conversion->project->directory) != 0 &&
+            !string_equal(other, conversion->project->directory) &&
             may_become_claim(conversion, other))
             root = other;
     }
@@ -142,7 +143,7 @@ static json_t *find_holder(const struct conversion *conversion, const char *path
         if (has_key(conversion->source->existing_claims, name))
             return json_string(rest);
         *strrchr(rest, '/') = '\0';
-    } while (rest[0] != '\0' && path_is_within(rest, top) && strcmp(rest, top) != 0);
+    } while (rest[0] != '\0' && path_is_within(rest, top) && !string_equal(rest, top));
     return json_string(root);
 }
 
@@ -184,7 +185,7 @@ static void mount_directory(struct service *service, const char *from, const str
                             const struct mount *mount, const struct model_path *path)
 {
     bool is_written = is_written_below(service->conversion->binds, from) ||
-                      strcmp(claim_root(service->conversion, from), from) != 0;
+                      !string_equal(claim_root(service->conversion, from), from);
     bool is_empty = copies_are_empty(files);
     if (is_written && files->has_data) {
         binds_mount_host(service, from, "Directory", mount, path);
@@ -320,8 +321,8 @@ json_t *binds_index(const struct conversion *conversion)
     json_t *binds = json_copy(active);
     JSON_OBJECT_FOREACH (path, is_written, inactive)
         if (json_is_true(is_written) && is_local(conversion, path) &&
-            strcmp(path, conversion->project->directory) != 0 && !is_written_below(active, path) &&
-            may_become_claim(conversion, path))
+            !string_equal(path, conversion->project->directory) &&
+            !is_written_below(active, path) && may_become_claim(conversion, path))
             put(binds, path, json_true());
     return binds;
 }
@@ -346,10 +347,10 @@ static void mount_nested(struct service *service, const char *from, const json_t
     json_auto_t *own = find_holder(conversion, from);
     json_auto_t *base = path_simplify(field_text(outer, "mountPath"));
     /* The PVC of the whole project may have data of its own below any path. */
-    if (!read_only && strcmp(from, conversion->project->directory) == 0)
+    if (!read_only && string_equal(from, conversion->project->directory))
         return;
     JSON_OBJECT_FOREACH (other, is_written, conversion->binds) {
-        if (!json_is_true(is_written) || !path_is_within(other, from) || strcmp(other, from) == 0)
+        if (!json_is_true(is_written) || !path_is_within(other, from) || string_equal(other, from))
             continue;
         json_auto_t *holder = find_holder(conversion, other);
         json_auto_t *target = json_sprintf("%s%s", json_text(base), other + strlen(from));

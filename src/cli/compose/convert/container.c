@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "model/pod/ulimits.h"
 #include "model/pod/user.h"
@@ -38,8 +39,8 @@ void container_pull_policy(struct service *service, json_t *value, const struct 
 {
     const char *policy = json_text(value);
     put(service->container, "imagePullPolicy",
-        json_string(strcmp(policy, "never") == 0 ? "Never"
-                    : strcmp(policy, "missing") == 0 || strcmp(policy, "build") == 0
+        json_string(string_equal(policy, "never") ? "Never"
+                    : string_equal(policy, "missing") || string_equal(policy, "build")
                         ? "IfNotPresent"
                         : "Always"));
 }
@@ -58,7 +59,7 @@ json_t *container_numeric_id(const char *text)
 {
     char *end = NULL;
     long long id = strtoll(text, &end, 10);
-    if (strcmp(text, "root") == 0)
+    if (string_equal(text, "root"))
         return json_integer(0);
     return is_digit(text[0]) && *end == '\0' ? json_integer(id) : NULL;
 }
@@ -141,13 +142,13 @@ void container_security_options(struct service *service, json_t *value,
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_auto_t *parts = split_text(text_at(value, i), ":=");
         const char *name = text_at(parts, 0), *setting = text_at(parts, 1);
-        if (strcmp(name, "no-new-privileges") == 0)
+        if (string_equal(name, "no-new-privileges"))
             put(security_of(service), "allowPrivilegeEscalation",
-                json_boolean(strcmp(setting, "false") == 0));
-        else if (strcmp(name, "seccomp") == 0 && strcmp(setting, "unconfined") == 0)
+                json_boolean(string_equal(setting, "false")));
+        else if (string_equal(name, "seccomp") && string_equal(setting, "unconfined"))
             put(security_of(service), "seccompProfile", json_pack("{s:s}", "type", "Unconfined"));
-        else if (strcmp(name, "label") == 0 ||
-                 (strcmp(name, "apparmor") == 0 && strcmp(setting, "unconfined") == 0))
+        else if (string_equal(name, "label") ||
+                 (string_equal(name, "apparmor") && string_equal(setting, "unconfined")))
             source_detail(service->source, MODEL_PATH_INDEX(path, i),
                           "ignored: containers have no SELinux label or AppArmor profile");
         else
@@ -171,7 +172,7 @@ void container_hook(struct service *service, json_t *value, const struct model_p
     if (json_array_size(value) > 1)
         source_error(service->source, path, "a container has one such hook; combine the commands");
     put(map_at(service->container, "lifecycle"),
-        strcmp(path->key, "pre_stop") == 0 ? "preStop" : "postStart",
+        string_equal(path->key, "pre_stop") ? "preStop" : "postStart",
         json_pack("{s:{s:o}}", "exec", "command", environment_exec(service, words, 0, path)));
 }
 
@@ -185,7 +186,7 @@ static int64_t smaller(int64_t a, int64_t b)
 void container_health(struct service *service, json_t *value, const struct model_path *path)
 {
     const json_t *test = json_object_get(value, "test");
-    if (has_key(value, "disable") || strcmp(text_at(test, 0), "NONE") == 0)
+    if (has_key(value, "disable") || string_equal(text_at(test, 0), "NONE"))
         return;
     if (json_array_size(test) < 2) {
         if (json_object_size(value) > 0)
@@ -197,7 +198,7 @@ void container_health(struct service *service, json_t *value, const struct model
     int64_t retries = field_number(value, "retries", 0);
     put(service->container, "readinessProbe",
         json_pack("{s:{s:o}, s:I, s:I, s:I}", "exec", "command",
-                  strcmp(text_at(test, 0), "CMD") == 0
+                  string_equal(text_at(test, 0), "CMD")
                       ? environment_exec(service, test, 1, MODEL_PATH_KEY(path, "test"))
                       : environment_script(service, text_at(test, 1)),
                   "periodSeconds", (json_int_t)smaller(interval_s, INT32_MAX), "timeoutSeconds",

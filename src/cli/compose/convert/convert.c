@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 #include "model/load.h"
 #include "model/units/quantity.h"
@@ -147,9 +148,9 @@ json_t *convert_emit(struct conversion *conversion, const struct manifest *manif
     const char *label = conversion->project->label;
     const char *earlier = convert_origin(conversion, manifest->kind, manifest->name);
     const struct kind *kind = kinds;
-    while (strcmp(kind->name, manifest->kind) != 0)
+    while (!string_equal(kind->name, manifest->kind))
         kind++;
-    if (earlier != NULL && strcmp(earlier, manifest->origin) != 0)
+    if (earlier != NULL && !string_equal(earlier, manifest->origin))
         source_error(conversion->source, path,
                      "'%.200s' and '%.200s' both need the %s %s; rename one", earlier,
                      manifest->origin, kind->name, manifest->name);

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/pod/seed_volumes.h"
@@ -331,7 +332,7 @@ static void mount_shared(struct service *service, const char *section, const jso
     const json_t *resource = convert_resource(service->conversion, section, key, name);
     struct manifest manifest = {.name = name, .origin = key, .annotations = json_object()};
     buf_auto_t content = BUF_INIT;
-    bool is_declared_secret = strcmp(section, "secrets") == 0, is_secret = is_declared_secret;
+    bool is_declared_secret = string_equal(section, "secrets"), is_secret = is_declared_secret;
     if (!has_key(resource, "external") &&
         copies_content(service->source, resource, path, &content)) {
         json_auto_t *encoded = copies_encode(bytes_of_buf(&content));

@@ -1,5 +1,6 @@
 /* Converts the `deploy` section and its equivalents in the service: resources, placement and
  * updates. */
+#include "base/text.h"
 #include "convert/convert.h"
 #include "model/units/quantity.h"
 
@@ -88,9 +89,9 @@ void deploy_gpus(struct service *service, json_t *value, const struct model_path
 
 void deploy_runtime(struct service *service, json_t *value, const struct model_path *path)
 {
-    if (strcmp(json_text(value), "nvidia") == 0)
+    if (string_equal(json_text(value), "nvidia"))
         put_default(resources_of(service, "limits"), GPU, json_string("1"));
-    else if (strcmp(json_text(value), "runc") != 0)
+    else if (!string_equal(json_text(value), "runc"))
         source_note(service->source, path, "ignored: nodes have one container runtime");
 }
 
@@ -103,9 +104,9 @@ static const char *label_of(const char *field)
     static const char labels[] = "node.labels.";
     if (strncmp(field, labels, sizeof(labels) - 1) == 0)
         return field + sizeof(labels) - 1;
-    if (strcmp(field, "node.hostname") == 0)
+    if (string_equal(field, "node.hostname"))
         return "kubernetes.io/hostname";
-    if (strcmp(field, "node.platform.arch") == 0)
+    if (string_equal(field, "node.platform.arch"))
         return "kubernetes.io/arch";
     return NULL;
 }
@@ -124,7 +125,7 @@ static void add_constraint(struct service *service, const char *text, const stru
 {
     char field[128], verb[3], value[128];
     if (sscanf(text, " %127[^ =!] %2[=!] %127s", field, verb, value) != 3 ||
-        (strcmp(verb, "==") != 0 && strcmp(verb, "!=") != 0))
+        (!string_equal(verb, "==") && !string_equal(verb, "!=")))
         source_error(service->source, path, "must be node.labels.NAME == VALUE or != VALUE");
     else if (label_of(field) == NULL)
         source_note(service->source, path, "ignored: nodes have no %s", field);

@@ -1,6 +1,7 @@
 /* Converts `devices`. Each becomes a hostPath volume, so that the rules for those apply to it. */
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/pod/compose_settings.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "model/decode/service.h"
 
@@ -54,7 +55,7 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
     convert_name(name, "%s", alias);
     convert_name(app, "%s", target);
     const char *owner = convert_origin(conversion, "Service", name);
-    if (is_optional && owner != NULL && strcmp(owner, target) != 0) {
+    if (is_optional && owner != NULL && !string_equal(owner, target)) {
         source_note(conversion->source, path, "the name %s leads to %s", name, owner);
         return;
     }
@@ -139,7 +140,7 @@ static bool is_open(const struct conversion *conversion, const json_t *service)
     JSON_OBJECT_FOREACH (key, item, json_object_get(service, "networks")) {
         const json_t *network = network_of(conversion, key);
         if (has_key(network, "external") ||
-            (strcmp(key, "default") == 0 && !has_key(network, "internal")))
+            (string_equal(key, "default") && !has_key(network, "internal")))
             return true;
     }
     return false;

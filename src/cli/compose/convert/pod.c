@@ -2,6 +2,7 @@
 #include "convert/convert.h"
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 
 void pod_hostname(struct service *service, json_t *value, const struct model_path *path)
 {
@@ -10,7 +11,7 @@ void pod_hostname(struct service *service, json_t *value, const struct model_pat
         return;
     convert_name(name, "%.*s", (int)strcspn(json_text(value), "."), json_text(value));
     put(service->pod, "hostname", json_string(name));
-    if (strcmp(name, json_text(value)) != 0)
+    if (!string_equal(name, json_text(value)))
         source_note(service->source, path, "the container's host name is %s", name);
 }
 
@@ -24,10 +25,10 @@ void pod_namespace(struct service *service, json_t *value, const struct model_pa
 {
     static const char *const own[] = {"bridge", "default", "none", "private", "shareable", NULL};
     const char *mode = json_text(value);
-    const char *field = strcmp(path->key, "ipc") == 0   ? "hostIPC"
-                        : strcmp(path->key, "pid") == 0 ? "hostPID"
-                                                        : "hostNetwork";
-    if (strcmp(mode, "host") == 0)
+    const char *field = string_equal(path->key, "ipc")   ? "hostIPC"
+                        : string_equal(path->key, "pid") ? "hostPID"
+                                                         : "hostNetwork";
+    if (string_equal(mode, "host"))
         put(service->pod, field, json_true());
     else if (strchr(mode, ':') != NULL)
         source_error(service->source, path,
@@ -48,7 +49,7 @@ void pod_extra_hosts(struct service *service, json_t *value, const struct model_
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_auto_t *parts = split_text(text_at(value, i), "=");
-        if (strcmp(text_at(parts, 1), "host-gateway") == 0)
+        if (string_equal(text_at(parts, 1), "host-gateway"))
             source_note(service->source, path,
                         "%s is ignored: pods move between hosts, so give an address",
                         text_at(parts, 0));
@@ -99,11 +100,11 @@ void pod_platform(struct service *service, json_t *value, const struct model_pat
 {
     json_auto_t *parts = split_text(json_text(value), "/");
     const char *architecture = text_at(parts, 1);
-    if (strcmp(architecture, "x86_64") == 0)
+    if (string_equal(architecture, "x86_64"))
         architecture = "amd64";
-    else if (strcmp(architecture, "aarch64") == 0)
+    else if (string_equal(architecture, "aarch64"))
         architecture = "arm64";
-    if (strcmp(text_at(parts, 0), "linux") != 0)
+    if (!string_equal(text_at(parts, 0), "linux"))
         source_error(service->source, path, "must have the form linux/ARCHITECTURE");
     else if (architecture[0] != '\0')
         put(map_at(service->pod, "nodeSelector"), "kubernetes.io/arch", json_string(architecture));

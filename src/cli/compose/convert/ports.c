@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "convert/convert.h"
 
 /* Each port is an item of a Service, and a set of rules on every node. */

@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/status/port_list.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/object/revision.h"
@@ -108,11 +109,11 @@ static enum service_kind choose_kind(const struct service *service, const struct
     if (restart_of(service->model) == RESTART_INVALID)
         source_error(service->source, MODEL_PATH_KEY(path, "restart"),
                      "must be no, always, on-failure[:RETRIES] or unless-stopped");
-    if (strcmp(mode, "global") == 0)
+    if (string_equal(mode, "global"))
         return SERVICE_DAEMON_SET;
-    if (strcmp(mode, "replicated-job") == 0 || service->is_scheduled)
+    if (string_equal(mode, "replicated-job") || service->is_scheduled)
         return SERVICE_JOB;
-    if (mode[0] != '\0' && strcmp(mode, "replicated") != 0)
+    if (mode[0] != '\0' && !string_equal(mode, "replicated"))
         source_error(service->source, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "mode"),
                      "must be replicated, global or replicated-job");
     bool runs_once =

@@ -1,5 +1,6 @@
 /* Converts a service's `volumes`. What a container writes to one must outlive its pod. */
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/object/volume_policy.h"
@@ -24,7 +25,7 @@ void volumes_declare(struct service *service, const char *wanted, const char *ty
         const json_t *other = field_find(volumes, "name", ret_name);
         if (other == NULL && ret_name[0] != '\0')
             break;
-        if (strcmp(type, "emptyDir") != 0 && json_equal(json_object_get(other, type), settings))
+        if (!string_equal(type, "emptyDir") && json_equal(json_object_get(other, type), settings))
             return;
         convert_name(ret_name, "%s-%zu", wanted, number);
     }
@@ -170,7 +171,7 @@ static void mount_device(struct service *service, const char *name, const json_t
         service->writes_data = service->writes_data || !mount.read_only;
     } else if (json_list_has(flags, "bind") || json_list_has(flags, "rbind")) {
         binds_mount_host(service, device, "Directory", &mount, path);
-    } else if (strcmp(type, "tmpfs") == 0) {
+    } else if (string_equal(type, "tmpfs")) {
         mount_tmpfs(service, field_text(options, "o"), &mount, path);
     } else {
         source_error(service->source, path,
@@ -239,7 +240,7 @@ static void mount_anonymous(struct service *service, const char *owner, bool is_
         put(annotations, COMPOSE_ANNOTATION_IMAGE_VOLUME,
             json_sprintf("%s:%s", owner, mount->target));
     convert_name(name, "%s", json_text(origin));
-    if (strcmp(owner, service->result->name) == 0)
+    if (string_equal(owner, service->result->name))
         push(service->result->anonymous_claims, json_string(name));
     volumes_add_storage(
         service,
@@ -256,21 +257,21 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
     const char *type = field_text(entry, "type"), *from = field_text(entry, "source");
     struct mount mount = {.target = field_text(entry, "target"),
                           .read_only = read_only || has_key(entry, "read_only")};
-    if (strcmp(type, "volume") == 0 || strcmp(type, "bind") == 0)
+    if (string_equal(type, "volume") || string_equal(type, "bind"))
         put(map_at(service->conversion->mounts, service->result->name), mount.target,
             json_pack("{s:s, s:O, s:b}", "owner", owner, "entry", entry, "read_only", read_only));
-    if (strcmp(type, "volume") == 0) {
+    if (string_equal(type, "volume")) {
         mount.subpath = field_text(entry, "volume.subpath");
         mount.is_seeded = !field_true(entry, "volume.nocopy");
         if (from[0] != '\0')
             mount_named(service, from, &mount);
         else
             mount_anonymous(service, owner, has_key(entry, FROM_IMAGE), &mount, path);
-    } else if (strcmp(type, "bind") == 0) {
+    } else if (string_equal(type, "bind")) {
         binds_mount(service, entry, mount, path);
-    } else if (strcmp(type, "tmpfs") == 0) {
+    } else if (string_equal(type, "tmpfs")) {
         mount_memory(service, field_at(entry, "tmpfs.size"), &mount);
-    } else if (strcmp(type, "image") == 0) {
+    } else if (string_equal(type, "image")) {
         mount.subpath = field_text(entry, "image.subpath");
         volumes_add(service, mount.target, "image", json_pack("{s:s}", "reference", from), &mount);
     } else {
@@ -298,7 +299,7 @@ void volumes_inherit(struct service *service, json_t *value, const struct model_
         JSON_OBJECT_FOREACH (target, item, json_object_get(all, text_at(parts, 0))) {
             if (!has_key(json_object_get(all, service->result->name), target))
                 mount_entry(service, field_text(item, "owner"), json_object_get(item, "entry"),
-                            field_true(item, "read_only") || strcmp(text_at(parts, 1), "ro") == 0,
+                            field_true(item, "read_only") || string_equal(text_at(parts, 1), "ro"),
                             MODEL_PATH_INDEX(path, i));
         }
     }

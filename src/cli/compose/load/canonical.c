@@ -1,6 +1,7 @@
 /* Checks a file against the field table, and rewrites it in the long syntax. */
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 #include "model/validation/suggest.h"
 
@@ -243,7 +244,7 @@ static void report_extension(struct compose_source *source, const struct spec_fi
     static const char place[] = "belongs directly under a service or a top-level volume";
     if (!resembles_our_extension(fields, path->key, value))
         return;
-    if (strcmp(path->key, "x-shoal") != 0)
+    if (!string_equal(path->key, "x-shoal"))
         source_note(source, path, "ignored: did you mean x-shoal?");
     else if (fields == spec_project) /* It may hold an anchor. */
         source_note(source, path, "ignored: it %s", place);

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 
 /* Sorting them and deriving their NetworkPolicies take more than linear time. */
 #define SERVICES_MAX 500
@@ -125,7 +126,7 @@ static void check_deploy(struct compose_source *source, const json_t *service,
         const json_t *one = field_at(service, pairs[i][0]), *other = field_at(service, pairs[i][1]);
         if (one != NULL && other != NULL &&
             (json_number_value(one) != json_number_value(other) ||
-             strcmp(json_text(one), json_text(other)) != 0))
+             !string_equal(json_text(one), json_text(other))))
             source_error(source, MODEL_PATH_KEY(path, pairs[i][0]), "differs from %s", pairs[i][1]);
     }
     if (replicas_of(service) < 0)

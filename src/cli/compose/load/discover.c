@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 
 static const char *const usual_files[] = {"compose.yaml", "compose.yml", "docker-compose.yml",
@@ -26,7 +27,7 @@ static json_t *option_text(struct compose_source *source, const char *text)
 /* Returns an absolute path that lives as long as `source`. */
 static const char *absolute(struct compose_source *source, const char *path)
 {
-    if (strcmp(path, "-") == 0)
+    if (string_equal(path, "-"))
         return path;
     const char *valid = json_text(source_keep(source, option_text(source, path)));
     json_t *resolved = source_keep(source, path_absolute(source, source->working_directory, valid));
@@ -71,7 +72,7 @@ static bool add_first(struct compose_source *source, const char *directory,
 static void search_files(struct compose_source *source, const char *directory, json_t *files)
 {
     while (!add_first(source, directory, usual_files, files)) {
-        if (strcmp(directory, "/") == 0) {
+        if (string_equal(directory, "/")) {
             source_error(source, MODEL_PATH_ROOT,
                          "no compose.yaml or docker-compose.yml found; specify a file with -f");
             return;
@@ -104,7 +105,7 @@ static const char *find_directory(struct compose_source *source,
 {
     if (options->project_directory != NULL)
         return absolute(source, options->project_directory);
-    if (file == NULL || strcmp(file, "-") == 0)
+    if (file == NULL || string_equal(file, "-"))
         return source->working_directory;
     return json_text(source_keep(source, path_parent(absolute(source, file))));
 }
@@ -172,7 +173,7 @@ static bool find_name(const struct scope *scope, const char *given, const json_t
     bool is_given = given != NULL && given[0] != '\0';
     const char *name = is_given ? given : declared_name(scope, files);
     source->project_name = clean_name(name != NULL ? name : strrchr(scope->directory, '/') + 1);
-    if (is_given && strcmp(source->project_name, given) != 0)
+    if (is_given && !string_equal(source->project_name, given))
         source_error(source, MODEL_PATH_ROOT,
                      "invalid project name '%s': use lowercase letters, digits, '-' and '_', and "
                      "start with a letter or digit",
@@ -193,7 +194,7 @@ static void load(struct compose_project *project, const struct compose_options *
     if (source->errors_count > 0)
         return;
     project->directory = scope->directory = find_directory(source, options, text_at(files, 0));
-    if (options->env_files.count == 0 && strcmp(start, scope->directory) != 0)
+    if (options->env_files.count == 0 && !string_equal(start, scope->directory))
         read_variables(scope, options->env_files);
     project->has_directory_name = find_name(scope, options->project_name, files);
     project->name = source->project_name;

@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 
 #define BLANKS          " \t\v\f\r"

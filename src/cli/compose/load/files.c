@@ -1,6 +1,7 @@
 /* Reads Compose files and combines them: tags, interpolation, `include`, `extends` and overrides.
  */
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "load/load.h"
 #include "model/encoding/yaml_modern.h"
 
@@ -35,7 +36,7 @@ static bool may_descend(struct compose_source *source, const struct ancestor *li
 {
     size_t depth = 0;
     for (const struct ancestor *at = link->parent; at != NULL; at = at->parent) {
-        if (at->file == link->file && strcmp(at->service, link->service) == 0) {
+        if (at->file == link->file && string_equal(at->service, link->service)) {
             source_error(source, path, "circular reference to %s%s%s", link->service,
                          link->service[0] != '\0' ? " in " : "", link->file->name);
             return false;
@@ -60,7 +61,7 @@ static json_t *prepare(const struct layer *layer, json_t *value, const struct mo
     size_t index = 0;
     if (tag != NULL)
         put(resets, path->key, json_true());
-    if (tag != NULL && strcmp(tag, "!reset") == 0)
+    if (tag != NULL && string_equal(tag, "!reset"))
         return NULL;
     if (json_is_string(value) && strchr(json_text(value), '$') != NULL)
         return scope_interpolate(layer->scope, NULL, json_text(value), path);

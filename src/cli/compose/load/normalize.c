@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 
 static const char *const resource_sections[] = {"configs", "networks", "secrets", "volumes", NULL};
@@ -251,9 +252,9 @@ static bool is_zero(const struct spec_field *field, const json_t *value)
     if (json_is_array(value))
         return json_array_size(value) == 0;
     if (json_is_string(value))
-        return strcmp(json_text(value), field->type == SPEC_BYTES      ? "0"
-                                        : field->type == SPEC_DURATION ? "0s"
-                                                                       : "") == 0;
+        return string_equal(json_text(value), field->type == SPEC_BYTES      ? "0"
+                                              : field->type == SPEC_DURATION ? "0s"
+                                                                             : "");
     return !json_is_true(value) && json_number_value(value) == 0;
 }
 

@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "load/load.h"
 
 json_t *path_simplify(const char *path)
@@ -11,10 +12,10 @@ json_t *path_simplify(const char *path)
     for (size_t i = 0; i < json_array_size(parts); i++) {
         const char *part = text_at(parts, i);
         size_t count = json_array_size(kept);
-        bool is_up = strcmp(part, "..") == 0;
-        if (is_up && count > 0 && strcmp(text_at(kept, count - 1), "..") != 0)
+        bool is_up = string_equal(part, "..");
+        if (is_up && count > 0 && !string_equal(text_at(kept, count - 1), ".."))
             json_array_remove(kept, count - 1);
-        else if (part[0] != '\0' && strcmp(part, ".") != 0 && !(is_up && path[0] == '/'))
+        else if (part[0] != '\0' && !string_equal(part, ".") && !(is_up && path[0] == '/'))
             push(kept, json_string(part));
     }
     for (size_t i = 0; i < json_array_size(kept); i++)

@@ -136,7 +136,7 @@ bool scalar_duration(const char *text, int64_t *ret_duration_ns)
                  {"h", HOUR_NS},  {"d", 24 * HOUR_NS}, {"w", 7 * 24 * HOUR_NS},
                  {NULL, 0}};
     double sum_ns = 0;
-    if (strcmp(text, "0") == 0)
+    if (string_equal(text, "0"))
         text = "0s";
     do {
         double number = take_decimal(&text);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "load/load.h"
 
 /* The approximate size of a port in long syntax. */
@@ -84,11 +85,11 @@ static void add_volume_option(struct compose_source *source, json_t *mount, cons
     static const char *const propagations[] = {"private", "rprivate", "shared", "rshared",
                                                "slave",   "rslave",   NULL};
     static const char *const without_effect[] = {"", "cached", "delegated", "consistent", NULL};
-    if (strcmp(option, "ro") == 0 || strcmp(option, "rw") == 0)
+    if (string_equal(option, "ro") || string_equal(option, "rw"))
         put(mount, "read_only", json_boolean(option[1] == 'o'));
-    else if (strcmp(option, "nocopy") == 0)
+    else if (string_equal(option, "nocopy"))
         put(map_at(mount, "volume"), "nocopy", json_true());
-    else if (strcmp(option, "z") == 0 || strcmp(option, "Z") == 0)
+    else if (string_equal(option, "z") || string_equal(option, "Z"))
         put(map_at(mount, "bind"), "selinux", json_string(option));
     else if (string_in_list(option, propagations))
         put(map_at(mount, "bind"), "propagation", json_string(option));

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "load/load.h"
 
@@ -20,7 +21,7 @@ struct interpolation {
 
 const char *scope_variable(const struct scope *scope, const char *name)
 {
-    if (scope->source->project_name != NULL && strcmp(name, PROJECT_NAME) == 0)
+    if (scope->source->project_name != NULL && string_equal(name, PROJECT_NAME))
         return scope->source->project_name;
     const char *value = scope->is_isolated ? NULL : scope->source->environment(name);
     if (value != NULL && utf8_valid_bytes(bytes_of_string(value)) == strlen(value))
@@ -56,7 +57,7 @@ static const char *closing_brace(const char *text)
 static void insert_value(struct interpolation *state, const char *name, const char *value)
 {
     buf_append_text(&state->result, value);
-    if (value[0] == '\0' || strcmp(name, PROJECT_NAME) == 0 || state->result.overflowed)
+    if (value[0] == '\0' || string_equal(name, PROJECT_NAME) || state->result.overflowed)
         return;
     put(state->scope->source->variable_values, value, json_null());
     state->is_private = true;

@@ -1,9 +1,10 @@
+#include "base/text.h"
 #include "spec/spec.h"
 
 const struct spec_field *spec_find(const struct spec_field *fields, const char *name)
 {
     for (; fields != NULL && fields->name != NULL; fields++)
-        if (strcmp(fields->name, name) == 0)
+        if (string_equal(fields->name, name))
             return fields;
     return NULL;
 }

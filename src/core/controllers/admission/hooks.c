@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "control_internal.h"
 #include "model/admission/request.h"
@@ -157,7 +156,7 @@ static bool varies(const char *label, const struct model_pairs *labels,
                    const struct model_pairs *others)
 {
     const char *value = model_pairs_get(labels, label), *other = model_pairs_get(others, label);
-    return value != NULL && others->count > 0 && (other == NULL || strcmp(value, other) != 0);
+    return value != NULL && others->count > 0 && (other == NULL || !string_equal(value, other));
 }
 
 static bool object_matches(const struct kube_label_selector *selector,

@@ -134,7 +134,7 @@ static struct review *review_of(const struct reconcile_context *ctx,
     size_t own_count = 0, all_count = 0;
     for (size_t i = reviews->count; i > 0; i--) {
         struct review *review = reviews->items[i - 1];
-        const bool is_same = strcmp(review->key, key) == 0;
+        const bool is_same = string_equal(review->key, key);
         if (review->pod != NULL)
             continue;
         if (review->expires_boot_ms <= ctx->view->now.boot_ms ||

@@ -2,6 +2,7 @@
 #include "admission.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/admitted.h"
 #include "state/pods.h"
 #include "state/workloads.h"
@@ -177,7 +178,7 @@ static bool is_of_template(const struct admission_record *record, struct bytes b
     if (record->digest[0] == '\0')
         return true;
     model_admitted_digest(body, digest);
-    return strcmp(digest, record->digest) == 0;
+    return string_equal(digest, record->digest);
 }
 
 bool admission_allows_pod(const struct reconcile_context *ctx, struct control_workload *workload,

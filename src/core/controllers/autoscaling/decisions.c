@@ -31,7 +31,7 @@ static bool has_rival(const struct object_writer *writer, const struct store_obj
     const struct store_object *rival = store_object_by_uid(store, owners[0].uid);
     if (rival == NULL || !scale_target_init(&theirs, store, rival))
         return false;
-    const bool is_same = strcmp(theirs.object->key, target->key) == 0;
+    const bool is_same = string_equal(theirs.object->key, target->key);
     scale_target_fini(&theirs);
     return is_same;
 }
@@ -54,7 +54,7 @@ static json_t *decision_failure(const struct decision *decision,
 {
     if (decision->cause == NULL)
         return NULL;
-    const bool continues = strcmp(before->failure->cause, decision->cause) == 0;
+    const bool continues = string_equal(before->failure->cause, decision->cause);
     const json_int_t since = (json_int_t)(continues ? before->failure->since_wall_ms : now_wall_ms);
     return json_pack("{s:s, s:s, s:I}", "type", decision->failed_type, "cause", decision->cause,
                      "since", since);
@@ -86,7 +86,7 @@ static bool needs_refresh(const struct control_view *view, const struct store_ob
     KUBE_LOCAL(scale_decision, after, body);
     const struct kube_scale_decision_spec *a = before->spec, *b = after->spec;
     return a->replicas != b->replicas || a->basis != b->basis ||
-           !bytes_equal(a->failure->json, b->failure->json) || strcmp(a->limit, b->limit) != 0 ||
+           !bytes_equal(a->failure->json, b->failure->json) || !string_equal(a->limit, b->limit) ||
            a->requested_wall_ms != b->requested_wall_ms ||
            !bytes_equal(before->metadata->owner_references, after->metadata->owner_references) ||
            (!bytes_equal(a->current_metrics, b->current_metrics) &&

@@ -125,11 +125,11 @@ void metric_of_pods(const struct metric_context *ctx, const struct kube_metric_s
     const char *name = one->is_set ? one->name : metric->resource->name;
     const char *container = one->is_set ? one->container : NULL;
     struct counting counting = {.view = ctx->view,
-                                .is_memory = strcmp(name, "memory") == 0,
+                                .is_memory = string_equal(name, "memory"),
                                 .container_hash = metric_gauge_hash(metric)};
     struct scaling_load *load = &counting.load;
     const uint64_t requested = request_of_source(ctx, container, counting.is_memory);
-    if (!counting.is_memory && strcmp(name, "cpu") != 0) {
+    if (!counting.is_memory && !string_equal(name, "cpu")) {
         *ret_value =
             (struct metric_value){.shown = shown_resource(name, container, &counting, 0),
                                   .unknown = "only the resources cpu and memory are measured"};
@@ -185,7 +185,7 @@ void metric_of_requests(const struct metric_context *ctx, const struct kube_metr
         load = (struct request_load){.requests_milli = 0};
     else if (ctx->is_model)
         load.requests_milli -= min_u64(load.rejected_milli, load.requests_milli);
-    uint64_t milli = strcmp(object->metric->name, MODEL_METRIC_CONCURRENCY) == 0
+    uint64_t milli = string_equal(object->metric->name, MODEL_METRIC_CONCURRENCY)
                          ? load.concurrent_milli
                          : load.requests_milli;
     if (milli == 0 && load.concurrent_milli > 0)

@@ -89,7 +89,7 @@ static void find_candidates(struct scale_cache *cache, const struct store *store
                             const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (strcmp(cache->namespace_name, namespace_name) == 0)
+    if (string_equal(cache->namespace_name, namespace_name))
         return;
     clear_candidates(cache);
     TEXT_COPY(cache->namespace_name, namespace_name);
@@ -132,7 +132,7 @@ read_paths(const struct store *store, const struct store_object *object)
         model_custom_origin(object->body, &origin) ? store_object(store, origin.key) : NULL;
     const char *slash = strchr(KUBE_OF(partial_object, object)->api_version, '/');
     KUBE_FOREACH (version, KUBE_OF(custom_resource_definition, definition)->spec->versions)
-        if (slash != NULL && strcmp(version->name, slash + 1) == 0)
+        if (slash != NULL && string_equal(version->name, slash + 1))
             return version->subresources->scale;
     return NULL;
 }
@@ -142,7 +142,7 @@ static json_t *read_field(const struct store *store, const struct store_object *
                           const char *path)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const bool in_status = strncmp(path, ".status.", strlen(".status.")) == 0;
+    const bool in_status = string_has_prefix(path, ".status.");
     const struct store_object *status =
         in_status && model_status_key_of(object->key, object->uid, key) ? store_object(store, key)
                                                                         : NULL;

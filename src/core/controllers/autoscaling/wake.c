@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "autoscaler.h"
-#include "base/ascii.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
@@ -91,7 +90,7 @@ static bool wakes_workload(const struct store *store, const struct store_object 
                            const struct control_workload *workload)
 {
     const struct kube_horizontal_pod_autoscaler_spec *spec = autoscaler_spec(autoscaler);
-    if (strcmp(spec->scale_target_ref->name, workload->spec->name) != 0 ||
+    if (!string_equal(spec->scale_target_ref->name, workload->spec->name) ||
         spec->behavior->scale_down->select_policy == KUBE_SELECT_POLICY_DISABLED)
         return false;
     const struct store_object *target = on_demand_target(store, autoscaler);
@@ -185,7 +184,7 @@ bool autoscaler_release(const struct object_view *view, const struct object_writ
     OWNED_FOREACH (owned, &view->control->tasks, view->object->key) {
         const struct store_object *object = store_object(view->store, owned->child);
         if (object != NULL && model_decision_target(object->key, target_key) &&
-            (target == NULL || strcmp(target_key, target->key) != 0) &&
+            (target == NULL || !string_equal(target_key, target->key)) &&
             KUBE_OF(scale_decision, object)->spec->replicas == 0)
             TEXT_COPY(found, object->key);
     }

@@ -1,6 +1,7 @@
 /* The CronJob controller, which creates one Job for each scheduled time. */
 #include <string.h>
 
+#include "base/text.h"
 #include "batch/cron.h"
 #include "model/encoding/json_slice.h"
 #include "state/progress_records.h"
@@ -32,7 +33,7 @@ static void read_end(const struct store *store, const struct model_key *job,
     ret_end->ended_wall_ms = progress->ended_wall_ms;
     if (progress->ended_wall_ms > 0)
         ret_end->state =
-            strcmp(progress->result, "Complete") == 0 ? SCHEDULE_SUCCEEDED : SCHEDULE_FAILED;
+            string_equal(progress->result, "Complete") ? SCHEDULE_SUCCEEDED : SCHEDULE_FAILED;
 }
 
 static const struct schedule_kind schedule = {

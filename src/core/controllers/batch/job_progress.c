@@ -100,7 +100,7 @@ static bool record_progress(const struct object_view *view, const struct object_
     json_t *document = document_of(workload, &run, key.name);
     if (run.result != NULL)
         termination_write_last(view->store, view->object->uid,
-                               strcmp(run.result, RESULT_COMPLETE) == 0, document);
+                               string_equal(run.result, RESULT_COMPLETE), document);
     if (spec->has_results)
         termination_write_all(view->store, &job, view->object->uid, document);
     object_write(writer, document, false);

@@ -1,6 +1,7 @@
 /* The controller for scheduled Pipelines, which creates one PipelineRun for each scheduled time. */
 #include <string.h>
 
+#include "base/text.h"
 #include "batch/cron.h"
 #include "model/pipeline/pipeline.h"
 #include "state/progress_records.h"
@@ -31,7 +32,7 @@ static void read_end(const struct store *store, const struct model_key *run,
     ret_end->ended_wall_ms = status->completion_time_wall_ms;
     if (ret_end->ended_wall_ms > 0)
         ret_end->state =
-            strcmp(status->phase, "Succeeded") == 0 ? SCHEDULE_SUCCEEDED : SCHEDULE_FAILED;
+            string_equal(status->phase, "Succeeded") ? SCHEDULE_SUCCEEDED : SCHEDULE_FAILED;
 }
 
 static const struct schedule_kind schedule = {

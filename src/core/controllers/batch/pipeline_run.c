@@ -96,7 +96,7 @@ static enum holder holder_of(const struct run *run, const struct store_object *j
     if (job == NULL)
         return HOLDER_NONE;
     if (model_owners_of(job->body, owners) == 0 ||
-        strcmp(owners[0].key, model_key_format(&run->key, text)) != 0)
+        !string_equal(owners[0].key, model_key_format(&run->key, text)))
         return HOLDER_OTHER;
     return memcmp(owners[0].uid, run->uid, sizeof(run->uid)) == 0 ? HOLDER_RUN : HOLDER_FORMER_RUN;
 }
@@ -214,7 +214,7 @@ static void note_end(struct step *step, const struct kube_job_progress *progress
     patch_step(step, json_pack("{s:s, s:o, s:o*}", "phase", "Succeeded", "completionTime",
                                time_json(progress->ended_wall_ms), "images",
                                slice_parse(progress->images)));
-    if (strcmp(progress->result, "Complete") != 0) {
+    if (!string_equal(progress->result, "Complete")) {
         end_step(step, "Failed", "%s",
                  progress->message[0] != '\0' ? progress->message : progress->result);
         return;

@@ -111,7 +111,7 @@ void run_outcomes_write(const struct run_outcomes *outcomes, const struct object
 static bool awaits_alert(const struct object_view *view, wall_ms_t ended_wall_ms)
 {
     return view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&
-           strcmp(view->workload->progress.result, RESULT_COMPLETE) != 0 &&
+           !string_equal(view->workload->progress.result, RESULT_COMPLETE) &&
            store_count_objects(view->store, RECEIVER_KEY_PREFIX, 1) > 0;
 }
 

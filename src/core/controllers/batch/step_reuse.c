@@ -80,7 +80,7 @@ json_t *reuse_step(const struct store *store, const struct model_key *run, const
             !mentions(progress->body, digest))
             continue;
         KUBE_FOREACH (step, KUBE_OF(pipeline_run_progress, progress)->status->steps)
-            if (strcmp(step->digest, digest) == 0 && is_reusable(store, run, step)) {
+            if (string_equal(step->digest, digest) && is_reusable(store, run, step)) {
                 found = step;
                 newest = progress;
             }

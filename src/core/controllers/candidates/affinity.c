@@ -5,6 +5,7 @@
 #include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "state/assignment_order.h"
 #include "state/members.h"
 #include "state/workloads.h"
@@ -136,7 +137,7 @@ static struct affinity_rule *foreign_rule_for(const struct control_view *view,
                                               struct affinity *affinity)
 {
     for (size_t i = affinity->count; i > 0 && affinity->rules[i - 1].is_foreign; i--)
-        if (strcmp(affinity->rules[i - 1].rule->topology_key, rule->topology_key) == 0)
+        if (string_equal(affinity->rules[i - 1].rule->topology_key, rule->topology_key))
             return &affinity->rules[i - 1];
     struct affinity_rule *added = add_rule(view, rule, affinity);
     added->is_foreign = true;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
 #include "store/loops.h"
@@ -17,7 +18,7 @@ const char *control_default_class(const struct store *store)
     STORE_OBJECTS_FOREACH (class, store, model_key_prefix(&model_kind_storageclass, NULL, prefix)) {
         const char *name = strrchr(class->key, '/') + 1;
         const wall_ms_t created_wall_ms =
-            strcmp(name, MODEL_CLASS_BUILTIN) != 0 ? class->created_wall_ms : 0;
+            !string_equal(name, MODEL_CLASS_BUILTIN) ? class->created_wall_ms : 0;
         if (model_class_is_default(KUBE_OF(storage_class, class)) &&
             (best == NULL || created_wall_ms > best_wall_ms)) {
             best = name;

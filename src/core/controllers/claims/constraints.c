@@ -78,7 +78,7 @@ static void note_driver(const struct store_object *object, uint64_t size_bytes,
         return;
     for (size_t i = 0; i < place->drivers_count; i++) {
         struct driver_need *known = &place->drivers[i];
-        if (known->class != need.class || strcmp(known->driver, need.driver) != 0)
+        if (known->class != need.class || !string_equal(known->driver, need.driver))
             continue;
         if (size_bytes > known->size_bytes)
             known->size_bytes = size_bytes;
@@ -236,7 +236,7 @@ static void note_siblings(const struct control_view *view, const struct siblings
 static bool repeats_claim(const struct model_workload *spec, size_t index)
 {
     return index > 0 && spec->claims[index].per_slot == spec->claims[index - 1].per_slot &&
-           strcmp(spec->claims[index].name, spec->claims[index - 1].name) == 0;
+           string_equal(spec->claims[index].name, spec->claims[index - 1].name);
 }
 
 /* The annotations only choose a node, so they do not apply to a pod that has data on one. The first

@@ -68,7 +68,7 @@ static bool offers_capacity(const struct kube_csi_storage_capacity *offer,
         offer->has_maximum_volume_size ? offer->maximum_volume_size : offer->capacity;
     uint64_t size_bytes = 0;
     if (offer->invalid_field != NULL || !topology->is_set ||
-        strcmp(offer->storage_class_name, strrchr(need->class->key, '/') + 1) != 0 ||
+        !string_equal(offer->storage_class_name, strrchr(need->class->key, '/') + 1) ||
         model_quantity_parse_whole(size, &size_bytes) != MODEL_QUANTITY_OK ||
         size_bytes < need->size_bytes)
         return false;

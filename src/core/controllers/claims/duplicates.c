@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "control_internal.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -60,7 +61,7 @@ bool duplicates_find_bound(const struct store *store, const struct store_object 
     prefix[strlen(prefix) - (MODEL_UID_TEXT_BYTES - 1)] = '\0';
     STORE_OBJECTS_FOREACH (object, store, prefix) {
         if (!MODEL_BINDING_OF(object, &binding) ||
-            !model_binding_key(pvc->key, binding.claim_uid, key) || strcmp(key, object->key) != 0)
+            !model_binding_key(pvc->key, binding.claim_uid, key) || !string_equal(key, object->key))
             continue; /* This binding belongs to a PVC with a longer name. */
         if (memcmp(binding.claim_uid, pvc->uid, 16) == 0)
             return false;

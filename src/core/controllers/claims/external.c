@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "claims/matching.h"
 #include "controllers/storage_classes.h"
@@ -46,7 +47,7 @@ static void collect_uids(const struct external_claim *claims, size_t count, cons
 {
     char uid[MODEL_UID_TEXT_BYTES];
     for (size_t i = 0; i < count; i++)
-        if (strcmp(claims[i].driver, driver) == 0)
+        if (string_equal(claims[i].driver, driver))
             json_object_set_new(uids, model_uid_format(claims[i].uid, uid), json_true());
 }
 

@@ -48,8 +48,8 @@ const struct store_object *pv_find_claimed(const struct store *store, const char
     struct model_key key;
     const bool is_claimed = object != NULL && model_key_parse(pvc_key, &key) &&
                             model_pv_decode(KUBE_OF(persistent_volume, object), &pv) &&
-                            strcmp(pv.claim->namespace_name, key.namespace_name) == 0 &&
-                            strcmp(pv.claim->name, key.name) == 0;
+                            string_equal(pv.claim->namespace_name, key.namespace_name) &&
+                            string_equal(pv.claim->name, key.name);
     return is_claimed ? object : NULL;
 }
 
@@ -102,7 +102,7 @@ static bool is_held(struct search *search, const char *volume)
     STORE_OBJECTS_FOREACH (object, search->view->store,
                            model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
         search->read_bytes += object->body.size_bytes;
-        if (strcmp(KUBE_OF(volume_binding, object)->spec->volume, volume) == 0 &&
+        if (string_equal(KUBE_OF(volume_binding, object)->spec->volume, volume) &&
             (MODEL_BINDING_OF(object, &binding) || is_in_effect(search->view->store, object)))
             return true;
     }
@@ -127,7 +127,7 @@ static bool is_somewhere(const struct control_view *view, const struct model_pv 
  * the PVC must name the volume or the volume must name the PVC. */
 static bool is_handed_on(const struct search *search, const struct model_pv *pv)
 {
-    return (pv->is_external || strcmp(pv->name, search->own_volume) != 0) &&
+    return (pv->is_external || !string_equal(pv->name, search->own_volume)) &&
            (search->pvc.volume[0] != '\0' || pv->claim->name[0] != '\0');
 }
 
@@ -137,13 +137,13 @@ static void note_pv(struct search *search, const struct store_object *object)
     search->read_bytes += object->body.size_bytes;
     if (!model_pv_decode(KUBE_OF(persistent_volume, object), &pv))
         return;
-    bool same_class = !pv.is_provisioned && strcmp(pv.class, search->pvc.class) == 0;
+    bool same_class = !pv.is_provisioned && string_equal(pv.class, search->pvc.class);
     search->class_has_pvs = search->class_has_pvs || (same_class && pv.class[0] != '\0');
     const bool names_pvc = pv.claim->name[0] != '\0';
     const bool is_better = names_pvc != search->best_names_pvc
                                ? names_pvc
                                : search->best_key == NULL || pv.size_bytes < search->best_bytes;
-    const bool is_own = pv.is_external && strcmp(pv.claim->uid, search->uid) == 0;
+    const bool is_own = pv.is_external && string_equal(pv.claim->uid, search->uid);
     if ((same_class || is_handed_on(search, &pv)) && is_better &&
         (is_own || search->pvc.source[0] == '\0' || search->pvc.volume[0] != '\0') &&
         model_pv_fits(&pv, &search->pvc, &search->key, search->uid) &&
@@ -222,7 +222,7 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
         TEXT_COPY(ret_choice->source, search.pvc.source);
     } else if (!model_binding_read_volume(KUBE_OF(volume_binding, reservation), reserved)) {
         choose_free(&search, ret_choice);
-    } else if (strcmp(reserved, search.own_volume) == 0 && !reserves_external) {
+    } else if (string_equal(reserved, search.own_volume) && !reserves_external) {
         ret_choice->kind = PV_NEW;
     } else if (!pv_reservation_has_lapsed(view->store, pvc)) {
         ret_choice->object = pv_find(view->store, reserved);

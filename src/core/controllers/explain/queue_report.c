@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "candidates/room.h"
 #include "model/encoding/json_field.h"
 #include "state/members.h"
@@ -68,7 +69,7 @@ static bool report_entry(void *context, const struct place_listing *listing)
         json_array_append_new(report->later_reservations, show_reservation(report, listing));
     if ((query->workload_uid != NULL && memcmp(query->workload_uid, listing->uid, 16) != 0) ||
         (query->namespace_name[0] != '\0' &&
-         strcmp(query->namespace_name, listing->namespace_name) != 0) ||
+         !string_equal(query->namespace_name, listing->namespace_name)) ||
         (query->workload_uid == NULL && !report_may_name(report, listing->namespace_name)))
         return true;
     json_array_extend(report->reservations, report->later_reservations);

@@ -278,7 +278,7 @@ static void status(const struct workload_view *workload, json_t *status)
     const struct run_progress *progress = &workload->progress;
     if (workload->spec->run.is_external)
         return;
-    bool complete = strcmp(progress->result, RESULT_COMPLETE) == 0;
+    bool complete = string_equal(progress->result, RESULT_COMPLETE);
     bool suspended = workload->spec->run.suspended && progress->result[0] == '\0';
     json_auto_t *counts =
         json_pack("{s:I, s:I, s:I, s:I, s:I, s:{}}", "active", (json_int_t)workload->pods.active,
@@ -307,7 +307,7 @@ static void status(const struct workload_view *workload, json_t *status)
         set_end(status, progress, "Complete", "SuccessCriteriaMet", "CompletionsReached",
                 "Reached expected number of succeeded pods");
     for (size_t i = 0; i < ARRAY_LENGTH(failures); i++)
-        if (strcmp(progress->result, failures[i].reason) == 0)
+        if (string_equal(progress->result, failures[i].reason))
             set_end(status, progress, "Failed", "FailureTarget", failures[i].reason,
                     failures[i].message);
 }

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "admission/admission.h"
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"

@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -136,7 +135,7 @@ static bool has_condemned_objects(const struct store *store, const struct store_
     if (custom_objects_prefix(definition, NULL, prefix))
         STORE_OBJECTS_FOREACH (object, store, prefix)
             if (model_custom_origin(object->body, &origin) &&
-                strcmp(origin.key, definition->key) == 0 && fate_of(store, object) == FATE_DELETED)
+                string_equal(origin.key, definition->key) && fate_of(store, object) == FATE_DELETED)
                 return true;
     return false;
 }

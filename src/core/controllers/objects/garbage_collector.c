@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/duplicates.h"
 #include "controllers/pod_objects.h"
 #include "custom_objects.h"
@@ -34,7 +35,7 @@ static bool is_owner_deleted(const struct store *store, const struct model_owner
                              size_t count, size_t index)
 {
     for (size_t i = index; i < count; i++)
-        if (strcmp(owners[i].key, owners[index].key) == 0 &&
+        if (string_equal(owners[i].key, owners[index].key) &&
             store_is_deleted(store, owners[i].key, owners[i].uid))
             return true;
     return false;
@@ -181,7 +182,7 @@ static bool store_pod_owner(const struct object_view *view, const struct object_
     bool found = workload != NULL && !workload->controller->standalone &&
                  model_key_parse(owner->key, &key) &&
                  model_key_parse(workload->key, &workload_key) &&
-                 strcmp(key.namespace_name, workload_key.namespace_name) == 0 &&
+                 string_equal(key.namespace_name, workload_key.namespace_name) &&
                  bytes_equal_string(assignment->pod_name, key.name) &&
                  control_pod_mirror(view->control, view->cluster, assignment, &body);
     if (found)
@@ -215,7 +216,7 @@ static bool is_deleting_in_foreground(const struct store_object *object)
 static bool is_waiting(const struct dependents *dependents, const char *key)
 {
     for (size_t i = 0; i < dependents->waiting_count; i++)
-        if (strcmp(dependents->waiting[i], key) == 0)
+        if (string_equal(dependents->waiting[i], key))
             return true;
     return false;
 }
@@ -281,7 +282,7 @@ static bool may_have_lasting_owner(const struct store *store, const struct store
     for (size_t i = 0; i < count; i++) {
         bool ends = false;
         for (size_t j = i; j < count && !ends; j++)
-            ends = strcmp(owners[j].key, owners[i].key) == 0 && is_ending(store, &owners[j]) &&
+            ends = string_equal(owners[j].key, owners[i].key) && is_ending(store, &owners[j]) &&
                    !is_retained_by(store, object->key, &owners[j]);
         if (!ends)
             return true;

@@ -147,7 +147,7 @@ bool namespaces_defer_deletion(const struct object_view *view, boot_ms_t *ret_re
     if (current != NULL ? !model_deletion_of(current->body).marked
                         : !isolates_pods(kind) || store_last_deletion(view->store, text) == 0)
         return false;
-    if (strcmp(survey->name, key.namespace_name) != 0) {
+    if (!string_equal(survey->name, key.namespace_name)) {
         TEXT_COPY(survey->name, key.namespace_name);
         survey->pods = find_pods(view, key.namespace_name);
     }

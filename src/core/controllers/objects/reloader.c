@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "model/object/reseal.h"
 #include "model/pod/config_refs.h"
 #include "object_controller.h"
@@ -22,8 +23,9 @@ static bool concerns(const struct object_view *view)
 {
     const struct model_kind_info *kind = model_key_kind(view->object->key);
     return kind != NULL && kind->has_rollouts &&
-           strcmp(model_pairs_text(&KUBE_METADATA(view->object)->annotations, RESTART_ANNOTATION),
-                  "true") == 0;
+           string_equal(
+               model_pairs_text(&KUBE_METADATA(view->object)->annotations, RESTART_ANNOTATION),
+               "true");
 }
 
 static struct wire_version last_change_of(const struct store_object *config)

@@ -1,6 +1,6 @@
 #include "status_collector.h"
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 

@@ -59,7 +59,7 @@ struct crash crashes_find(const struct wire_assignment *before, const struct wir
                                         now->finished_wall_ms > then->started_wall_ms
                                     ? now->finished_wall_ms - then->started_wall_ms
                                     : 0;
-        if (reason == NULL || (run_ms < STARTED_RUN_MS && strcmp(reason, "OOMKilled") != 0))
+        if (reason == NULL || (run_ms < STARTED_RUN_MS && !string_equal(reason, "OOMKilled")))
             continue;
         struct crash crash = {
             .reason = reason, .exit_code = now->last_exit_code, .is_long = run_ms >= LONG_RUN_MS};
@@ -75,7 +75,7 @@ struct crash crashes_find(const struct wire_assignment *before, const struct wir
 static json_t *extend_series(const struct kube_failure_record *series, const struct crash *crash,
                              wall_ms_t now_wall_ms)
 {
-    const bool is_oom = strcmp(crash->reason, "OOMKilled") == 0;
+    const bool is_oom = string_equal(crash->reason, "OOMKilled");
     const uint64_t count = series->count + 1;
     const uint64_t long_count = series->long_count + crash->is_long;
     const uint64_t oom_count = series->oom_count + is_oom;
@@ -91,7 +91,7 @@ static json_t *extend_series(const struct kube_failure_record *series, const str
                 MODEL_CRASH_MEMORY_MS);
     wall_ms_t until_wall_ms = repeats_oom || count >= CRASHES_REPEATED ? now_wall_ms + quiet_ms : 0;
     const bool continues =
-        series->until_wall_ms > now_wall_ms && strcmp(series->template, crash->template) == 0;
+        series->until_wall_ms > now_wall_ms && string_equal(series->template, crash->template);
     if (continues)
         until_wall_ms = max_u64(until_wall_ms, series->until_wall_ms);
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:s, s:s, s:s, s:I, s:s}", "count",
@@ -118,7 +118,7 @@ void crashes_record(const struct reconcile_context *ctx, const struct control_wo
     const struct kube_failure_record *series = KUBE_OF(failure_record, stored);
     const wall_ms_t last_wall_ms = series->last_wall_ms;
     const bool is_reported =
-        series->until_wall_ms > now_wall_ms && strcmp(series->template, crash->template) == 0;
+        series->until_wall_ms > now_wall_ms && string_equal(series->template, crash->template);
     const bool is_new = now_wall_ms > last_wall_ms + MODEL_CRASH_MEMORY_MS ||
                         hlc_is_future(last_wall_ms, now_wall_ms);
     if (is_new ||

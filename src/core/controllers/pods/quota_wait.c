@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -127,16 +126,16 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
 /* Returns the request for a resource such as "cpu", in thousandths. */
 static uint64_t request_of(const struct wire_resources *requests, const char *name)
 {
-    if (strcmp(name, "cpu") == 0)
+    if (string_equal(name, "cpu"))
         return requests->cpu_milli;
-    if (strcmp(name, "memory") == 0)
+    if (string_equal(name, "memory"))
         return requests->memory_bytes * 1000;
-    if (strcmp(name, "ephemeral-storage") == 0)
+    if (string_equal(name, "ephemeral-storage"))
         return requests->ephemeral_bytes * 1000;
     for (size_t i = 0; i < requests->devices_count; i++)
         if (bytes_equal_string(requests->devices[i].name, name))
             return model_extended_amount(name, requests->devices[i].count) * 1000;
-    return strcmp(name, "pods") == 0 || strcmp(name, "count/pods") == 0 ? 1000 : 0;
+    return string_equal(name, "pods") || string_equal(name, "count/pods") ? 1000 : 0;
 }
 
 /* Estimates the usage of a pod whose template is gone. Its assignment records only its requests, so
@@ -144,8 +143,8 @@ static uint64_t request_of(const struct wire_resources *requests, const char *na
 static uint64_t estimate(const struct wire_resources *requests, const char *resource,
                          uint64_t wanted)
 {
-    if (strncmp(resource, "limits.", 7) != 0)
-        return request_of(requests, resource + (strncmp(resource, "requests.", 9) == 0 ? 9 : 0));
+    if (!string_has_prefix(resource, "limits."))
+        return request_of(requests, resource + (string_has_prefix(resource, "requests.") ? 9 : 0));
     uint64_t request = request_of(requests, resource + 7);
     return request > wanted ? request : wanted;
 }

@@ -2,6 +2,7 @@
  * readiness gate must be True in the status that clients wrote (model/object/status_register.h). */
 #include <string.h>
 
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "pods/pods.h"
@@ -35,7 +36,7 @@ static bool are_gates_open(const struct reconcile_context *ctx, const struct con
             KUBE_OF(pod, store_object(ctx->view->store, key))->status;
         const struct kube_pod_condition *condition =
             KUBE_FIND(status->conditions, type, gate->condition_type);
-        if (condition == NULL || strcmp(condition->status, "True") != 0)
+        if (condition == NULL || !string_equal(condition->status, "True"))
             return false;
     }
     return true;

@@ -1,8 +1,8 @@
 /* Recovers the pods that this node had before it or its agent restarted (proto/placement.md 7). */
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "controllers/lease_stops.h"
 #include "lifecycle/lease_stops.h"

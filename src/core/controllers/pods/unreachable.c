@@ -1,6 +1,7 @@
 #include "unreachable.h"
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
 #include "state/assignment_order.h"
@@ -22,7 +23,8 @@ bool unreachable_was_deleted(const struct store *store, const struct control_wor
                              uint32_t ordinal, const uint8_t pod_uid[static 16])
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    return strcmp(verdict_read(store, workload, ordinal)->pod, model_uid_format(pod_uid, uid)) == 0;
+    return string_equal(verdict_read(store, workload, ordinal)->pod,
+                        model_uid_format(pod_uid, uid));
 }
 
 bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,

@@ -78,7 +78,7 @@ static void survey_pod(struct survey *survey, const struct wire_assignment *assi
     const struct kube_canary_pod_map before = survey->watched_before;
     size_t at;
     BISECT(at, before.count, strcmp(before.items[at].key, id) < 0);
-    if (at < before.count && strcmp(before.items[at].key, id) == 0) {
+    if (at < before.count && string_equal(before.items[at].key, id)) {
         const struct kube_canary_pod *seen = before.items[at].value;
         const char *failure = failure_of(assignment, seen);
         if (failure != NULL)
@@ -100,7 +100,7 @@ static void survey_workload(const struct object_view *view, const struct model_s
     if (workload->deleted || workload->is_mirror ||
         !model_pairs_contain(&workload->labels, &service->selector) ||
         !model_key_parse(workload->key, &key) ||
-        strcmp(key.namespace_name, service->namespace_name) != 0)
+        !string_equal(key.namespace_name, service->namespace_name))
         return;
     survey->template_hash = workload->template_hash;
     survey->version = hash64_pair(survey->version, workload->template_hash);

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -97,7 +96,7 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
 {
     json_t *found = NULL;
     for (size_t i = 0; i < revisions->count && found == NULL; i++) {
-        if (strcmp(revisions->items[i].hash, hash) != 0)
+        if (!string_equal(revisions->items[i].hash, hash))
             continue;
         const struct store_object *object = store_object(revisions->store, revisions->items[i].key);
         found = json_string(model_pairs_get(&KUBE_METADATA(object)->annotations, name));
@@ -227,7 +226,7 @@ static bool revision_has_pods(const struct revisions *revisions, const char *has
 {
     char text[MODEL_REVISION_HASH_BYTES];
     STORE_BRIEFS_FOREACH (pod, revisions->store, .workload_uid = revisions->owner_uid)
-        if (strcmp(model_revision_hash(revisions->workload, pod->template_hash, text), hash) == 0)
+        if (string_equal(model_revision_hash(revisions->workload, pod->template_hash, text), hash))
             return true;
     return false;
 }
@@ -241,7 +240,7 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
     bool all_done = true;
     for (size_t i = 0; i < revisions->count; i++) {
         const struct revision *revision = &revisions->items[i];
-        if (strcmp(revision->hash, current_hash) == 0 || kept_count++ < limit)
+        if (string_equal(revision->hash, current_hash) || kept_count++ < limit)
             continue;
         if (revision->replicas > 0 || revision_has_pods(revisions, revision->hash))
             all_done = false;
@@ -264,7 +263,7 @@ static uint32_t replicas_to_keep(const struct revisions *revisions,
 {
     for (size_t i = 0; i < revisions->count; i++) {
         const struct revision *revision = &revisions->items[i];
-        if (revision->replicas > 0 && strcmp(strrchr(revision->key, '/') + 1, name) == 0 &&
+        if (revision->replicas > 0 && string_equal(strrchr(revision->key, '/') + 1, name) &&
             slice_equal(pod_spec_of(store_object(revisions->store, revision->key)),
                         pod_spec_of(workload)))
             return revision->replicas;
@@ -301,7 +300,7 @@ static void record(const struct object_view *view, const struct object_writer *w
                    const char *hash)
 {
     long newest = revisions->count > 0 ? revisions->items[0].number : 0;
-    bool is_newest = revisions->count > 0 && strcmp(revisions->items[0].hash, hash) == 0;
+    bool is_newest = revisions->count > 0 && string_equal(revisions->items[0].hash, hash);
     struct subject subject = {view->object, revisions->workload->revisions, .hash = hash,
                               .number = is_newest ? newest : newest + 1};
     if (!model_key_parse(view->object->key, &subject.owner) ||
@@ -321,13 +320,13 @@ static void record(const struct object_view *view, const struct object_writer *w
 static uint64_t wait_for_change_ms(const struct object_view *view,
                                    const struct revisions *revisions, const char *hash)
 {
-    if (revisions->count == 0 || strcmp(revisions->items[0].hash, hash) == 0)
+    if (revisions->count == 0 || string_equal(revisions->items[0].hash, hash))
         return 0;
     const struct store_object *newest = store_object(view->store, revisions->items[0].key);
     /* An automatic rollback marks the revision as failed after it has changed the workload. */
     const char *rollout =
         model_pairs_text(&KUBE_METADATA(newest)->annotations, MODEL_ANNOTATION_ROLLOUT);
-    if (newest->version.hlc < view->object->version.hlc || strcmp(rollout, ROLLOUT_FAILED) == 0 ||
+    if (newest->version.hlc < view->object->version.hlc || string_equal(rollout, ROLLOUT_FAILED) ||
         !model_is_revision(newest->key, newest->body))
         return 0;
     wall_ms_t due_wall_ms =

@@ -60,7 +60,7 @@ static const struct store_object *find_complete(const struct object_view *view)
             continue;
         long number = model_revision_of_body(object->body);
         if (number > newest &&
-            strcmp(annotation(object, MODEL_ANNOTATION_ROLLOUT), ROLLOUT_COMPLETE) == 0) {
+            string_equal(annotation(object, MODEL_ANNOTATION_ROLLOUT), ROLLOUT_COMPLETE)) {
             found = object;
             newest = number;
         }
@@ -81,8 +81,8 @@ static bool fits_quotas(const struct object_view *view, const json_t *deployment
 static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
 {
     const struct store_object *complete =
-        strcmp(annotation(view->object, MODEL_ANNOTATION_UNDO), "true") == 0 ? find_complete(view)
-                                                                             : NULL;
+        string_equal(annotation(view->object, MODEL_ANNOTATION_UNDO), "true") ? find_complete(view)
+                                                                              : NULL;
     if (complete == NULL)
         return NULL;
     json_t *deployment = model_body_parse(view->object->body);
@@ -136,9 +136,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (strlen(before) > strlen(ROLLOUT_COMPLETE))
         before = "";
     const char *result = result_of(view, before, &next_boot_ms);
-    if (strcmp(result, before) != 0) {
+    if (!string_equal(result, before)) {
         json_t *revision = slice_parse_hollow(object->body, false);
-        json_t *undone = strcmp(result, ROLLOUT_FAILED) == 0
+        json_t *undone = string_equal(result, ROLLOUT_FAILED)
                              ? undo(view, writer, model_revision_of(revision))
                              : NULL;
         model_annotate(revision, MODEL_ANNOTATION_ROLLOUT, json_string(result));

@@ -35,7 +35,7 @@ struct attachment *attachment_find(const struct control *control, const char *id
 {
     struct attachment *attachment = NULL;
     TAILQ_FOREACH (attachment, &control->attachments.list, link)
-        if (strcmp(attachment->id, id) == 0)
+        if (string_equal(attachment->id, id))
             break;
     return attachment;
 }
@@ -65,7 +65,7 @@ static void note_alias(void *context, const struct store_object *alias)
 {
     struct attachment *attachment = context;
     const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, alias);
-    attachment->has_aliases |= strcmp(strrchr(alias->key, '/') + 1, attachment->volume) != 0;
+    attachment->has_aliases |= !string_equal(strrchr(alias->key, '/') + 1, attachment->volume);
     attachment->needs_lease |= model_volume_is_exclusive(volume);
 }
 
@@ -147,7 +147,7 @@ bool attachment_serves(const struct attachment *attachment, const struct control
         return attachment->is_mounted &&
                keys_share_namespace(attachment->claim_key, pod->workload->key);
     for (size_t i = 0; i < pod->externals_count; i++)
-        if (strcmp(pod->externals[i].volume_id, attachment->id) == 0)
+        if (string_equal(pod->externals[i].volume_id, attachment->id))
             return true;
     return false;
 }

@@ -1,6 +1,6 @@
 /* Finds the objects of a CustomResourceDefinition. */
 #include "state/custom_resources.h"
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "store/count.h"
 

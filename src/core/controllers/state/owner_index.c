@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "control_internal.h"
 #include "model/custom/object.h"
 #include "model/object/finalizers.h"
@@ -50,7 +51,7 @@ void owned_note(struct object_tasks *tasks, const char *key, const struct store_
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct object_owned first = {.owner = "", .child = key};
     struct object_owned *owned = RB_NFIND(owned_by_child, &tasks->by_child, &first);
-    while (owned != NULL && strcmp(owned->child, key) == 0) {
+    while (owned != NULL && string_equal(owned->child, key)) {
         struct object_owned *next = RB_NEXT(owned_by_child, &tasks->by_child, owned);
         drop(tasks, owned);
         owned = next;
@@ -72,7 +73,7 @@ struct object_owned *owned_next(const struct object_tasks *tasks, const char *ow
     struct owned_by_owner tree = tasks->by_owner;
     struct object_owned *owned = last != NULL ? RB_NEXT(owned_by_owner, NULL, last)
                                               : RB_NFIND(owned_by_owner, &tree, &first);
-    return owned != NULL && strcmp(owned->owner, owner) == 0 ? owned : NULL;
+    return owned != NULL && string_equal(owned->owner, owner) ? owned : NULL;
 }
 
 void owned_each_owner(const struct object_tasks *tasks, const char *child, owned_visit visit,
@@ -81,7 +82,7 @@ void owned_each_owner(const struct object_tasks *tasks, const char *child, owned
     struct object_owned first = {.owner = "", .child = child};
     struct owned_by_child tree = tasks->by_child;
     const struct object_owned *owned = RB_NFIND(owned_by_child, &tree, &first);
-    for (; owned != NULL && strcmp(owned->child, child) == 0;
+    for (; owned != NULL && string_equal(owned->child, child);
          owned = RB_NEXT(owned_by_child, NULL, (struct object_owned *)(uintptr_t)owned))
         visit(context, owned->owner);
 }

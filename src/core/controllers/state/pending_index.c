@@ -2,6 +2,7 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
 #include "state/workloads.h"
@@ -112,7 +113,7 @@ void pending_key_changed(struct control *control, const struct store *store, con
 {
     const struct store_object *object = store_object(store, key);
     for (struct control_workload *workload = workloads_from(control, key);
-         workload != NULL && strcmp(workload->key, key) == 0;
+         workload != NULL && string_equal(workload->key, key);
          workload = workloads_after(workload)) {
         const bool is_current = object != NULL && memcmp(object->uid, workload->uid, 16) == 0;
         update(control, store, workload, is_current ? object : NULL, now_boot_ms);

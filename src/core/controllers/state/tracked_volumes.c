@@ -127,7 +127,7 @@ void fencing_note_stop(struct control *control, const struct control_pod *pod)
     const char *keys = (const char *)pod->claim_keys.data;
     for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
         for (struct tracked_volume *volume = tracked_from(control, keys + at);
-             volume != NULL && strcmp(volume->claim.key, keys + at) == 0;
+             volume != NULL && string_equal(volume->claim.key, keys + at);
              volume = tracked_after(volume))
             tracked_schedule(control, volume, 0);
 }
@@ -139,7 +139,7 @@ bool pod_mounts(const struct control_pod *pod, const struct tracked_volume *volu
         return pod->state != POD_ASSIGNED &&
                keys_share_namespace(volume->claim.key, pod->workload->key);
     for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
-        if (strcmp(keys + at, volume->claim.key) == 0)
+        if (string_equal(keys + at, volume->claim.key))
             return true;
     return false;
 }

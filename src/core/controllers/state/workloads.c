@@ -4,6 +4,7 @@
 #include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controllers/control.h"
 #include "state/assignment_order.h"
 #include "state/workloads.h"
@@ -175,7 +176,7 @@ struct control_workload *workloads_from(const struct control *control, const cha
 void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms)
 {
     struct control_workload *workload = workloads_from(control, key);
-    for (; workload != NULL && strcmp(workload->key, key) == 0;
+    for (; workload != NULL && string_equal(workload->key, key);
          workload = RB_NEXT(control_names, &control->names, workload))
         workload_schedule(control, workload, boot_ms);
 }
@@ -233,7 +234,7 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
 {
     struct control_workload *other = workloads_from(control, workload->key);
     uint64_t node = 0;
-    for (; other != NULL && node == 0 && strcmp(other->key, workload->key) == 0;
+    for (; other != NULL && node == 0 && string_equal(other->key, workload->key);
          other = RB_NEXT(control_names, NULL, other))
         if (other != workload && other->deleted)
             node = workload_holder(view, other);
@@ -282,7 +283,7 @@ void control_status_changed(struct control *control, uint64_t node, boot_ms_t no
 void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
 {
     struct control_workload *workload = workloads_from(control, key);
-    for (; workload != NULL && strcmp(workload->key, key) == 0;
+    for (; workload != NULL && string_equal(workload->key, key);
          workload = RB_NEXT(control_names, &control->names, workload)) {
         workload->rescaled = true;
         workload_schedule(control, workload, boot_ms);

@@ -1,5 +1,6 @@
 /* Chooses the state that clients see of a stored Pod (docs/adr/0182). */
 #include "base/bytes.h"
+#include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/pod/mirror.h"
 #include "state/members.h"
@@ -43,8 +44,8 @@ static void take_verdict(const struct control_view *view, const struct control_w
     once_status(view, workload, status);
     const struct kube_pod_end *verdict = record->verdict =
         kube_decode_tree(&kube_pod_end_layout, status);
-    const bool is_lost = strcmp(verdict->reason, STORE_REASON_NODE_LOST) == 0;
-    const bool has_succeeded = strcmp(verdict->phase, "Succeeded") == 0;
+    const bool is_lost = string_equal(verdict->reason, STORE_REASON_NODE_LOST);
+    const bool has_succeeded = string_equal(verdict->phase, "Succeeded");
     if (!is_lost && ((is_live && !has_succeeded) || json_object_size(status) == 0 ||
                      phase_is_final(record->state.phase)))
         return;

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "state/assignment_order.h"
@@ -34,8 +34,8 @@ static void count_pod(struct revision_use *use, const struct store_assignment_br
     const struct pod_info pod_info = pod_info_of(assignment);
     char hash[MODEL_REVISION_HASH_BYTES];
     uint64_t in_ms;
-    if (strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) !=
-            0 ||
+    if (!string_equal(model_revision_hash(use->workload, assignment->template_hash, hash),
+                      use->hash) ||
         pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
     use->all++;
@@ -48,7 +48,7 @@ static void count_pending_pod(void *context, uint32_t slot, uint64_t template_ha
 {
     struct revision_use *use = context;
     char hash[MODEL_REVISION_HASH_BYTES];
-    use->all += strcmp(model_revision_hash(use->workload, template_hash, hash), use->hash) == 0;
+    use->all += string_equal(model_revision_hash(use->workload, template_hash, hash), use->hash);
 }
 
 static void count_pending_pods(const struct control *control, const struct control_view *view,
@@ -116,11 +116,11 @@ void rollout_show(const struct control_view *view, const struct control_workload
     char hash[MODEL_REVISION_HASH_BYTES];
     (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
     ret_view->rollout.is_recorded = true;
-    ret_view->rollout.is_complete = strcmp(result, ROLLOUT_COMPLETE) == 0;
+    ret_view->rollout.is_complete = string_equal(result, ROLLOUT_COMPLETE);
     ret_view->rollout.revision = model_revision_of_body(now->body);
     ret_view->rollout.wall_ms = hlc_wall_ms(now->version.hlc);
     if (string_has_prefix(mark, hash) && mark[strlen(hash)] == ' ')
         ret_view->rollout.failure = mark + strlen(hash) + 1;
-    else if (strcmp(result, ROLLOUT_FAILED) == 0)
+    else if (string_equal(result, ROLLOUT_FAILED))
         ret_view->rollout.failure = "no new pod became Ready within progressDeadlineSeconds";
 }

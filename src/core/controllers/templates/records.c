@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -104,7 +103,7 @@ bool records_find(const struct store *store, const struct control_workload *work
     if (stored->spec->has_mutation) {
         (void)model_node_id_parse(stored->spec->mutation, 16, &ret_record->mutation);
         ret_record->workload = stored->version;
-        ret_record->is_gated = strcmp(stored->spec->result, "Gated") == 0;
+        ret_record->is_gated = string_equal(stored->spec->result, "Gated");
     }
     TEXT_COPY(ret_record->digest, stored->spec->digest);
     ret_record->has_pod = model_uid_parse(stored->spec->pod, ret_record->pod_uid);
@@ -197,7 +196,7 @@ void records_rewrite(const struct control *control, const struct store *store,
         const struct wire_assignment *own = store_assignment(store, control->config.node, pod->uid);
         if (own != NULL && own->mutation != 0 && pod->state != POD_ASSIGNED &&
             !pod_is_finished(pod) &&
-            strcmp(key_of(workload, records_name_of(workload, own)).text, deleted->key) == 0)
+            string_equal(key_of(workload, records_name_of(workload, own)).text, deleted->key))
             output->submit(output->context, &(struct control_request){.verb = CONTROL_APPLY,
                                                                       .key = deleted->key,
                                                                       .body = deleted->body});

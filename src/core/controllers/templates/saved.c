@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/changes.h"

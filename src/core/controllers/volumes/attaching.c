@@ -88,7 +88,7 @@ static bool detach(const struct attaching *work, const struct store_object *obje
     const bool has_failed =
         driver_read_status(work->ctx->view->store, object)->detach_error.size_bytes > 0;
     if (attachment_object_delete(work->ctx, object, work->driver) &&
-        strcmp(object->key, work->key) == 0)
+        string_equal(object->key, work->key))
         memcpy(work->attachment->deleted_uid, object->uid, sizeof(object->uid));
     return hold_back(work, "CSI driver %s %s the volume from %.60s", work->driver,
                      has_failed ? "cannot detach" : "has yet to detach",
@@ -220,7 +220,7 @@ static bool detach_others(const struct attaching *work, const char *kept_key)
     const struct store_object *object = find_other_attachment(work, kept_key, false);
     if (object != NULL)
         return detach_durably(work, object);
-    if (recorded_is_gone(work, key) || strcmp(key, kept_key) == 0 || !work->needs_attacher)
+    if (recorded_is_gone(work, key) || string_equal(key, kept_key) || !work->needs_attacher)
         return true;
     if ((object = store_object(work->ctx->view->store, key)) != NULL)
         return detach_durably(work, object);
@@ -274,7 +274,7 @@ static bool attach_exclusively(const struct attaching *work)
     const bool is_gone = recorded_is_gone(work, key);
     /* A node with the name of a former one must not take over its attachment. */
     const bool is_inherited = !is_gone && recorded->node != record.node;
-    if (!is_gone && !is_inherited && work->attachment->is_mounted && strcmp(key, work->key) != 0)
+    if (!is_gone && !is_inherited && work->attachment->is_mounted && !string_equal(key, work->key))
         return hold_back(work, "the volume is still mounted under the node's former name");
     if (!work->attachment->is_ready && !take_from_others(work, is_inherited ? "" : work->key))
         return false;
@@ -397,7 +397,7 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
     char id[MODEL_VOLUME_ID_BYTES];
     model_volume_id(volume, id);
     attachment->obstacle[0] = '\0';
-    if (strcmp(id, attachment->id) != 0 || name.size_bytes == 0)
+    if (!string_equal(id, attachment->id) || name.size_bytes == 0)
         return has_pods
                    ? hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume)
                    : release_deleted(&work);

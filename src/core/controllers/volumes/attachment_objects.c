@@ -1,5 +1,5 @@
 /* Finds and deletes VolumeAttachments, also those that nobody tracks (docs/adr/0235). */
-#include "base/ascii.h"
+#include "base/text.h"
 #include "claims/drivers.h"
 #include "claims/matching.h"
 #include "csi.h"
@@ -42,10 +42,10 @@ const struct store_object *attachment_object_find(const struct store *store,
                            model_key_prefix(&model_kind_volumeattachment, NULL, prefix)) {
         const struct kube_volume_attachment_spec *spec = KUBE_OF(volume_attachment, object)->spec;
         const bool matches =
-            is_any ? strcmp(spec->attacher, volume->spec->csi->driver) == 0
-                   : strcmp(spec->source->persistent_volume_name, volume->metadata->name) == 0;
-        if (matches && strcmp(object->key, kept_key) != 0 &&
-            strcmp(model_attachment_key(volume, spec->node_name, key), object->key) == 0)
+            is_any ? string_equal(spec->attacher, volume->spec->csi->driver)
+                   : string_equal(spec->source->persistent_volume_name, volume->metadata->name);
+        if (matches && !string_equal(object->key, kept_key) &&
+            string_equal(model_attachment_key(volume, spec->node_name, key), object->key))
             return object;
     }
     return NULL;
@@ -66,7 +66,7 @@ static bool tracks_volume(const struct control *control, const char *volume)
 {
     const struct attachment *attachment = NULL;
     TAILQ_FOREACH (attachment, &control->attachments.list, link)
-        if (strcmp(attachment->volume, volume) == 0)
+        if (string_equal(attachment->volume, volume))
             return true;
     return false;
 }

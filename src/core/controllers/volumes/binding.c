@@ -229,7 +229,8 @@ static bool has_released(const struct control_view *view, const json_t *value, c
     struct model_binding binding;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, holder->namespace_name,
                        holder->name) ||
-        !model_uid_parse(holder->uid, uid) || strcmp(model_key_format(&key, text), taker->key) == 0)
+        !model_uid_parse(holder->uid, uid) ||
+        string_equal(model_key_format(&key, text), taker->key))
         return true;
     const struct store_object *pvc = store_object(view->store, text);
     enum pvc_state state = duplicates_pvc_state(view->store, text, uid, (wall_ms_t)holder->created);
@@ -238,7 +239,7 @@ static bool has_released(const struct control_view *view, const json_t *value, c
         return state == PVC_DELETED;
     if (is_current && has_lost_reservation(view->store, pvc, volume))
         return true;
-    return volumes_binding(view, pvc, &binding) && strcmp(binding.volume, volume) != 0;
+    return volumes_binding(view, pvc, &binding) && !string_equal(binding.volume, volume);
 }
 
 /* Reserves an existing volume for exactly one PVC. Returns false if that is still pending or

@@ -89,7 +89,7 @@ static const struct kube_persistent_volume_claim *template_of(const struct claim
                                                               const char *name)
 {
     KUBE_FOREACH (template, claim_sync->set->volume_claim_templates)
-        if (strcmp(template->metadata->name, name) == 0)
+        if (string_equal(template->metadata->name, name))
             return template;
     return &kube_persistent_volume_claim_unset;
 }
@@ -113,8 +113,8 @@ static bool has_pvc_mark(const struct claim_sync *claim_sync, const struct store
                          uint64_t generation)
 {
     char mark[MARK_BYTES];
-    return strcmp(model_pairs_text(&KUBE_METADATA(pvc)->annotations, ANNOTATION_MARK),
-                  format_pvc_mark(claim_sync, pvc, generation, mark)) == 0;
+    return string_equal(model_pairs_text(&KUBE_METADATA(pvc)->annotations, ANNOTATION_MARK),
+                        format_pvc_mark(claim_sync, pvc, generation, mark));
 }
 
 /* Both sides of a partition count generations, so a mark also names the version of the set that it
@@ -260,7 +260,7 @@ static bool is_foreign_pvc(const struct claim_sync *claim_sync, const struct sto
     struct model_owner owners[MODEL_OWNERS_MAX];
     const size_t count = model_owners_of(pvc->body, owners);
     for (size_t i = 0; i < count; i++)
-        if (strcmp(owners[i].key, claim_sync->key) != 0)
+        if (!string_equal(owners[i].key, claim_sync->key))
             return true;
     return !model_selector_matches(claim_sync->spec.selector, &KUBE_METADATA(pvc)->labels);
 }

@@ -1,5 +1,6 @@
 /* The PVCs of CSI drivers, from the request for a volume to the start of a pod. */
 #include "base/memory.h"
+#include "base/text.h"
 #include "claims/drivers.h"
 #include "claims/external.h"
 #include "claims/matching.h"
@@ -31,7 +32,7 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
             ? MODEL_ANNOTATION_PROVISIONER
             : MODEL_ANNOTATION_PROVISIONER_BETA;
     const bool is_requested =
-        strcmp(model_pairs_text(&KUBE_METADATA(pvc)->annotations, name), driver) == 0;
+        string_equal(model_pairs_text(&KUBE_METADATA(pvc)->annotations, name), driver);
     const bool selects = pod != NULL && siblings_selected_node(ctx->view, pvc) == NULL;
     if (is_requested && !selects)
         return true;
@@ -102,7 +103,7 @@ static struct attachment *join_attachment(const struct reconcile_context *ctx,
     const struct store_object *pvc = store_object_by_uid(ctx->view->store, claim->uid);
     struct attachment *attachment = attachment_ensure(
         ctx->control, ctx->view, pvc != NULL ? driver_volume_of(ctx->view->store, pvc) : NULL);
-    if (attachment != NULL && strcmp(claim->volume_id, attachment->id) != 0) {
+    if (attachment != NULL && !string_equal(claim->volume_id, attachment->id)) {
         memcpy(claim->volume_id, attachment->id, sizeof(attachment->id));
         attachment_schedule(ctx->control, attachment, 0);
     }
@@ -144,7 +145,7 @@ void attachments_take_mounts(struct control *control, const struct control_view 
         const bool was_mounted = attachment->is_mounted;
         attachment->is_mounted = false;
         for (size_t i = 0; i < event->mounts_count && !attachment->is_mounted; i++)
-            attachment->is_mounted = strcmp(event->mounts[i].volume, attachment->volume) == 0;
+            attachment->is_mounted = string_equal(event->mounts[i].volume, attachment->volume);
         if (was_mounted && !attachment->is_mounted)
             attachment_schedule(control, attachment, 0);
     }

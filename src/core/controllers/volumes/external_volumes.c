@@ -3,6 +3,7 @@
  * nothing on a node that has not caught up. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "claims/drivers.h"
 #include "controllers/csi.h"
 #include "csi.h"
@@ -71,8 +72,8 @@ const struct object_controller object_controller_external_volumes = {
 
 static bool is_resize_condition(const char *type)
 {
-    return strcmp(type, "Resizing") == 0 || strcmp(type, "FileSystemResizePending") == 0 ||
-           strcmp(type, "ControllerResizeError") == 0 || strcmp(type, "NodeResizeError") == 0;
+    return string_equal(type, "Resizing") || string_equal(type, "FileSystemResizePending") ||
+           string_equal(type, "ControllerResizeError") || string_equal(type, "NodeResizeError");
 }
 
 void external_volumes_finish_expansion(const struct reconcile_context *ctx,

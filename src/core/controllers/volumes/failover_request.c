@@ -120,7 +120,7 @@ static int check_claim(const struct control *control, const struct group_volume 
     const struct model_binding *binding = &volume->binding;
     const struct tracked_volume *tracked = tracked_find(control, volume->key, binding->claim_uid);
     if (claim == NULL || !claim->has_epoch || claim->epoch != binding->epoch ||
-        strcmp(claim->from, binding->node_name) != 0)
+        !string_equal(claim->from, binding->node_name))
         return error_set(
             error, ERROR_CONFLICT,
             "PVC %.100s has changed meanwhile and is on node %s; run the command again",

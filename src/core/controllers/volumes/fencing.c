@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "lifecycle/lifecycle.h"
 #include "replication.h"
@@ -138,7 +139,7 @@ static void update_idle_period(const struct reconcile_context *ctx, struct track
 void fencing_note_replaced(struct control *control, const char *claim_key)
 {
     for (struct tracked_volume *volume = tracked_from(control, claim_key);
-         volume != NULL && strcmp(volume->claim.key, claim_key) == 0;
+         volume != NULL && string_equal(volume->claim.key, claim_key);
          volume = tracked_after(volume)) {
         volume->idle_id = 0;
         volume->survey_boot_ms = 0; /* The plan must name the new epoch. */

@@ -56,7 +56,7 @@ static bool is_managed(const struct store *store, const struct model_binding *bi
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_pv pv;
     model_binding_volume_name(binding->claim_uid, text);
-    if (strcmp(binding->volume, text) == 0)
+    if (string_equal(binding->volume, text))
         return true;
     return model_pv_decode(KUBE_OF(persistent_volume, pv_find(store, binding->volume)), &pv) &&
            pv.is_provisioned;
@@ -90,7 +90,7 @@ static void add_volume(const struct control_view *view, struct volume_group *gro
 {
     struct model_binding binding;
     for (size_t i = 0; i < group->count; i++)
-        if (strcmp(group->volumes[i].key, pvc->key) == 0)
+        if (string_equal(group->volumes[i].key, pvc->key))
             return;
     if (!volumes_binding(view, pvc, &binding) || binding.anywhere)
         return;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "candidates/affinity.h"
 #include "claims/constraints.h"
 #include "claims/siblings.h"
@@ -16,7 +17,7 @@ bool mounter_mounts(const struct control_view *view, const struct mounter *mount
 {
     for (size_t i = 0; i < mounter->spec->claims_count; i++) {
         const struct store_object *pvc = volumes_pvc(view, mounter->spec, i, mounter->ordinal);
-        if (pvc != NULL && strcmp(pvc->key, key) == 0)
+        if (pvc != NULL && string_equal(pvc->key, key))
             return true;
     }
     return false;
@@ -39,7 +40,7 @@ static void report_companion(const struct control_view *view, const struct store
                              const struct control_pvc_move *move)
 {
     struct model_binding binding;
-    if (pvc != NULL && strcmp(pvc->key, move->pvc_key) != 0 &&
+    if (pvc != NULL && !string_equal(pvc->key, move->pvc_key) &&
         volumes_binding(view, pvc, &binding) && !binding.anywhere && binding.node != move->node)
         move->companion(move->context, pvc->key);
 }
@@ -128,7 +129,7 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
          workload = workloads_after(workload)) {
         struct version version;
         if (workload->deleted || !model_key_parse(workload->key, &key) ||
-            strcmp(key.namespace_name, pvc.namespace_name) != 0 ||
+            !string_equal(key.namespace_name, pvc.namespace_name) ||
             !version_current(view, workload, &version))
             continue;
         struct mounter mounter = {.workload = workload, .spec = version.spec};

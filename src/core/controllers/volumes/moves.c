@@ -2,6 +2,7 @@
  * until the destination binds the PVC to itself. It does so only at the revision at which it copied
  * the data, so a cancellation, another move or a failover in between makes the move fail. */
 #include "base/assert.h"
+#include "base/text.h"
 #include "binding_changes.h"
 #include "claims/matching.h"
 #include "state/members.h"
@@ -17,9 +18,10 @@ static bool is_managed(const struct store *store, const struct model_binding *bi
 {
     char own[MODEL_NAME_CHARS_MAX + 1];
     model_binding_volume_name(binding->claim_uid, own);
-    return strcmp(binding->volume, own) == 0 ||
-           strcmp(KUBE_OF(persistent_volume, pv_find(store, binding->volume))->spec->csi->driver,
-                  MODEL_VOLUME_DRIVER) == 0;
+    return string_equal(binding->volume, own) ||
+           string_equal(
+               KUBE_OF(persistent_volume, pv_find(store, binding->volume))->spec->csi->driver,
+               MODEL_VOLUME_DRIVER);
 }
 
 static bool fits_on_disk(const struct decision_input *input, const struct control_member *member)

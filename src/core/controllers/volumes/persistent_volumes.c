@@ -3,6 +3,7 @@
  * unless its reclaim policy is Retain. The data follows the object (src/node/volume). */
 #include <string.h>
 
+#include "base/text.h"
 #include "claims/matching.h"
 #include "control_internal.h"
 #include "controllers/storage_classes.h"
@@ -171,7 +172,7 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
     model_binding_volume_name(pvc->uid, own);
     memcpy(key, pvc->key, strlen(pvc->key) + 1);
     /* A PVC outlasts its pods, so a user who deletes both objects may delete the volume first. */
-    if (strcmp(binding.volume, own) != 0)
+    if (!string_equal(binding.volume, own))
         set_claim_ref(view, writer, pvc, &binding);
     else if (!model_deletion_of(pvc->body).marked || !was_deleted(view->store, own))
         object_write_once(writer, volume_of(view->store, pvc, &binding));
@@ -197,7 +198,7 @@ static uint64_t pvc_deletion(const struct object_view *view,
 static boot_ms_t reclaim(const struct object_view *view, const struct object_writer *writer)
 {
     const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, view->object);
-    bool own = strcmp(volume->spec->csi->driver, MODEL_VOLUME_DRIVER) == 0;
+    bool own = string_equal(volume->spec->csi->driver, MODEL_VOLUME_DRIVER);
     bool deletes = model_pv_deletes_data(volume);
     uint64_t hlc = own && deletes ? pvc_deletion(view, volume) : 0;
     if (hlc == 0)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "claims/constraints.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
@@ -89,7 +90,7 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
     for (size_t i = 0; i < spec->claims_count && !search->found; i++) {
         struct model_key key;
         search->found = model_claim_of_slot(spec, &spec->claims[i], ordinal, &key) &&
-                        strcmp(key.name, search->pvc.name) == 0;
+                        string_equal(key.name, search->pvc.name);
     }
     return !search->found;
 }

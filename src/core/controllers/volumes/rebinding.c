@@ -1,6 +1,7 @@
 /* Decides whether a PVC may be bound to data that is already on this node's disk (docs/adr/0061,
  * docs/adr/0165). */
 #include "base/assert.h"
+#include "base/text.h"
 #include "binding_changes.h"
 #include "claims/constraints.h"
 #include "model/object/owner.h"
@@ -48,7 +49,7 @@ static int check_clone(const struct decision_input *input, struct error *error)
 static bool is_provisioned(const char *volume)
 {
     uint8_t uid[16];
-    return strncmp(volume, "pvc-", 4) == 0 && model_uid_parse(volume + 4, uid);
+    return string_has_prefix(volume, "pvc-") && model_uid_parse(volume + 4, uid);
 }
 
 static int check_adoption(const struct decision_input *input, const struct model_binding *binding,

@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
@@ -134,7 +134,7 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
                                                       model_kind_info(workload->controller->kind);
     if (has_parent) { /* An owner reference can pair any UID with any kind. */
         const struct store_object *object = store_object_by_uid(ctx->view->store, parent.uid);
-        has_parent = workload->is_mirror || object == NULL || strcmp(object->key, parent.key) == 0;
+        has_parent = workload->is_mirror || object == NULL || string_equal(object->key, parent.key);
     }
     if (!has_parent || memcmp(workload->parent_uid, parent.uid, sizeof(parent.uid)) != 0)
         adopted_wake_parent(ctx, workload);
@@ -219,7 +219,7 @@ static bool find_slot(const char *parent_key, const char *pod_key, uint32_t *ret
     char set_key[MODEL_KEY_TEXT_BYTES_MAX];
     *ret_ordinal = 0;
     return !controller_of(parent_key)->leased ||
-           (parse_member(pod_key, set_key, ret_ordinal) && strcmp(set_key, parent_key) == 0);
+           (parse_member(pod_key, set_key, ret_ordinal) && string_equal(set_key, parent_key));
 }
 
 bool adopted_matches(const char *parent_key, struct bytes parent, const struct store_object *child)
@@ -250,8 +250,8 @@ static bool is_updated(const struct control_workload *workload, const struct sto
     const char *label =
         model_pairs_text(&KUBE_METADATA(pod)->labels, kind->revisions->revision_label);
     const char *dash = strrchr(label, '-'); /* A StatefulSet puts its name before the hash. */
-    return strcmp(dash != NULL ? dash + 1 : label,
-                  model_revision_hash(kind, workload->template_hash, hash)) == 0;
+    return string_equal(dash != NULL ? dash + 1 : label,
+                        model_revision_hash(kind, workload->template_hash, hash));
 }
 
 /* Stands for the template of an adopted Pod that differs from the workload's. */
@@ -313,7 +313,7 @@ static bool set_has_name(const struct reconcile_context *ctx, const char *pod_ke
     bool found = false;
     const struct control_workload *set =
         parse_member(pod_key, key, &ordinal) ? workloads_from(ctx->control, key) : NULL;
-    for (; set != NULL && strcmp(set->key, key) == 0 && !found; set = workloads_after(set)) {
+    for (; set != NULL && string_equal(set->key, key) && !found; set = workloads_after(set)) {
         const struct wire_slot slot = workload_slot(set, ordinal);
         STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot) {
             const struct pod_info pod_info = pod_info_of(assignment);
@@ -331,7 +331,7 @@ static bool pod_has_name(const struct reconcile_context *ctx, const struct contr
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct control_workload *pod = workloads_from(
         ctx->control, records_pod_key(set, &(struct admission_record){0}, ordinal, key));
-    for (; pod != NULL && strcmp(pod->key, key) == 0; pod = workloads_after(pod)) {
+    for (; pod != NULL && string_equal(pod->key, key); pod = workloads_after(pod)) {
         const struct store_object *object = store_object_by_uid(ctx->view->store, pod->uid);
         if (workload_holder(ctx->view, pod) != 0 ||
             (object != NULL && !model_pod_is_mirror(object->body) &&

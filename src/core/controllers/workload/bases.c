@@ -3,6 +3,7 @@
  * Every node derives the bases from the pods that it sees. */
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
 #include "state/assignment_order.h"
@@ -152,7 +153,7 @@ static bool may_multiply(const struct reconcile_context *ctx,
     json_auto_t *admitted = demands_of(is), *needed = demands_of(was);
     ctx->control->run_bytes += 4 * parse_cost_bytes(old.body) + parse_cost_bytes(current->body);
     return json_equal(admitted, needed) ||
-           (strcmp(is->service_account_name, was->service_account_name) == 0 &&
+           (string_equal(is->service_account_name, was->service_account_name) &&
             is_unrestricted(ctx->view->store, &old));
 }
 

@@ -96,7 +96,7 @@ static void merge_object(struct merging *merging, const struct control_workload 
     }
     const bool is_latest = attempts_merge(run, recorded->gang, merging->now_boot_ms);
     const bool has_succeeded =
-        run->progress.met_wall_ms != 0 || strcmp(run->progress.result, RESULT_COMPLETE) == 0;
+        run->progress.met_wall_ms != 0 || string_equal(run->progress.result, RESULT_COMPLETE);
     if (is_latest || has_succeeded)
         ranges_read(recorded->succeeded, run->slots_count, note_done, merging);
     run->has_succeeded = run->has_succeeded || has_succeeded;
@@ -229,7 +229,7 @@ bool control_job_is_complete(const struct control *control, const uint8_t uid[st
 {
     const struct control_workload *workload = workload_find(control, uid);
     return workload != NULL && workload->run != NULL &&
-           strcmp(workload->run->progress.result, RESULT_COMPLETE) == 0;
+           string_equal(workload->run->progress.result, RESULT_COMPLETE);
 }
 
 bool run_ignores_failure(const struct control_workload *workload,

@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
@@ -36,7 +37,7 @@ static json_t *usage_of(const struct quota_check *check, const char *key)
     JSON_ARRAY_FOREACH (item, check->implicit) {
         const char *implicit = json_text(item);
         const struct model_quota_object object = {.info = model_key_kind(implicit)};
-        if (key != NULL && strcmp(implicit, key) == 0)
+        if (key != NULL && string_equal(implicit, key))
             continue; /* Its new version is counted. */
         for (size_t j = 0; j < check->quotas.count; j++)
             model_quota_add(check->quotas.items[j], &object, 1, json_array_get(used, j));

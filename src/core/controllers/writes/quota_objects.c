@@ -1,12 +1,12 @@
 #include "quota_objects.h"
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "state/workloads.h"
 
 bool quota_skips(const struct control *control, const struct store_object *object)
 {
     const struct control_workload *workload = workload_find(control, object->uid);
-    return workload != NULL && workload->is_finished && strcmp(workload->key, object->key) == 0;
+    return workload != NULL && workload->is_finished && string_equal(workload->key, object->key);
 }
 
 void quota_each_object(const struct control *control, const struct store *store,

@@ -59,7 +59,7 @@ static const struct store_object *find(const struct tally *tally, enum model_kin
 
 static bool is_written(const struct tally *tally, const char *key)
 {
-    return tally->written != NULL && strcmp(key, tally->written->key) == 0;
+    return tally->written != NULL && string_equal(key, tally->written->key);
 }
 
 /* ---- Counting pods */
@@ -127,8 +127,8 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
     json_auto_t *status = control_status(tally->control, tally->view, stored->uid);
     KUBE_LOCAL_TREE(pod_status, pod, info->standalone ? status : NULL);
     KUBE_LOCAL_TREE(job_status, job, info->standalone ? NULL : status);
-    return has_ended || strcmp(pod->phase, "Succeeded") == 0 || strcmp(pod->phase, "Failed") == 0 ||
-           model_job_result(job) != NULL;
+    return has_ended || string_equal(pod->phase, "Succeeded") ||
+           string_equal(pod->phase, "Failed") || model_job_result(job) != NULL;
 }
 
 static uint32_t pods_count(const struct tally *tally, const struct store_object *object,

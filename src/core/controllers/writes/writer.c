@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/quota_usage.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -52,7 +53,7 @@ static bool is_left_over(const struct object_writer *writer, const struct store_
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     return model_key_kind(object->key) == model_kind_info(writer->key.kind)->revisions &&
            model_owners_of(object->body, owners) > 0 &&
-           strcmp(owners[0].key, model_key_format(&writer->key, text)) == 0;
+           string_equal(owners[0].key, model_key_format(&writer->key, text));
 }
 
 /* Returns false if the write creates a Job that has to wait for a quota. The check is expensive, so

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -93,5 +92,5 @@ bool core_backup_record_is_stale(const struct core *core, const struct store_obj
     if (!core_raw_object(core, decoded.claim, &pvc))
         return true;
     (void)subject_of(&pvc, key);
-    return strcmp(key, record->key) != 0;
+    return !string_equal(key, record->key);
 }

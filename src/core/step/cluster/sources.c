@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/source_names.h"
 #include "model/decode/workload.h"
 #include "placement/source_queue.h"
@@ -104,7 +104,7 @@ static bool uses_source(const struct store_object *object, const char *descripti
         model_workload_decode(object->body, &workload, &ERROR_INIT) < 0)
         return false;
     for (size_t i = 0; i < workload.sources_count; i++)
-        is_found = is_found || strcmp(workload.sources[i], description) == 0;
+        is_found = is_found || string_equal(workload.sources[i], description);
     model_workload_fini(&workload);
     return is_found;
 }

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/big_endian.h"
 #include "base/bisect.h"
 #include "base/compare.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "members/members.h"
 #include "model/object/owner.h"
 

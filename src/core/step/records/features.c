@@ -2,7 +2,7 @@
  * `features_stamp`, so a row of the table is all that a new field or kind needs. */
 #include "features.h"
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "core_internal.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_search.h"

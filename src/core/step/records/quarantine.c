@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/quarantine.h"
 #include "records/records.h"

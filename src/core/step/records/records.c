@@ -1,6 +1,7 @@
 /* Propagates changes of the store, and applies the records that peers send. */
 #include <string.h>
 
+#include "base/text.h"
 #include "controllers/changes.h"
 #include "members/members.h"
 #include "model/kind.h"
@@ -138,7 +139,7 @@ static void removals_object_changed(struct core *core, const char *key)
 static bool is_own_status(const struct core *core, const char *key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_status_is_key(key) && strcmp(key, own_status_key(core, text)) == 0;
+    return model_status_is_key(key) && string_equal(key, own_status_key(core, text));
 }
 
 static void mark(struct core *core, const struct store_change *change)
@@ -305,7 +306,7 @@ static void touch_late_status(struct core *core, const struct store_object *stat
         return;
     const struct store_object *subject = store_object(core->store, subject_key);
     if (subject == NULL || subject->version.hlc < status->version.hlc ||
-        !model_status_key_of(subject_key, subject->uid, key) || strcmp(key, status->key) != 0)
+        !model_status_key_of(subject_key, subject->uid, key) || !string_equal(key, status->key))
         return;
     const struct store_request touch = {.verb = STORE_REPLACE,
                                         .key = key,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "commits.h"
 #include "members/members.h"
 #include "writes/writes.h"
@@ -140,7 +141,7 @@ bool announcements_hold(const struct core *core, const char *key)
 {
     const struct announcements *announcements = &core->commits->announcements;
     for (size_t i = 0; i < announcements->count; i++)
-        if (strcmp(announcements->items[i].key, key) == 0 &&
+        if (string_equal(announcements->items[i].key, key) &&
             is_open(core, &announcements->items[i]))
             return true;
     return false;

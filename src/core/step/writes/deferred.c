@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "commits.h"
 #include "members/members.h"
 #include "model/kind.h"
@@ -57,7 +58,7 @@ bool deferred_charges_quota(const struct core *core, const char *namespace_name)
         const struct deferred_write *write = &core->deferred_write[i];
         struct model_key key;
         if (write->request.charges_quota && model_key_parse(write->key, &key) &&
-            strcmp(key.namespace_name, namespace_name) == 0)
+            string_equal(key.namespace_name, namespace_name))
             return true;
     }
     return false;

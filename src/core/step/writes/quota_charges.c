@@ -1,6 +1,7 @@
 /* Serializes the writes that raise the usage of a namespace's ResourceQuotas (shoal/quotas.h). */
 #include <string.h>
 
+#include "base/text.h"
 #include "commits.h"
 #include "model/kind.h"
 #include "shoal/coordinator.h"
@@ -32,7 +33,7 @@ bool core_quota_has_open_charge(const struct core *core, const char *namespace_n
         const struct commit *commit = core->commits->items[i];
         struct model_key key;
         if (commit->request.charges_quota && commit->phase < COMMIT_REPLICATING &&
-            model_key_parse(commit->key, &key) && strcmp(key.namespace_name, namespace_name) == 0)
+            model_key_parse(commit->key, &key) && string_equal(key.namespace_name, namespace_name))
             return true;
     }
     return deferred_charges_quota(core, namespace_name) || commits_are_starting(core);

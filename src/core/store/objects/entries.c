@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 struct entry_probe entry_probe_of(const struct entry *entry)
 {
@@ -298,7 +299,7 @@ static uint32_t first(const struct store *store, const char *key, bool deleted)
     struct entry_probe probe = {
         .key = key, .deleted = deleted, .hlc = UINT64_MAX, .node = UINT64_MAX};
     uint32_t id = index_get(&store->entries_by_key, index_lower(&store->entries_by_key, &probe));
-    if (id == INDEX_NONE || strcmp(entry_at(store, id)->head->view.key, key) != 0)
+    if (id == INDEX_NONE || !string_equal(entry_at(store, id)->head->view.key, key))
         return INDEX_NONE;
     return id;
 }
@@ -322,7 +323,7 @@ uint32_t entry_superseding(const struct store *store, const char *key,
     for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
          at = index_next(&store->entries_by_key, at)) {
         const struct version *head = entry_at(store, id)->head;
-        if (strcmp(head->view.key, key) != 0 || compare_version(&oldest, &head->view) > 0)
+        if (!string_equal(head->view.key, key) || compare_version(&oldest, &head->view) > 0)
             break;
         if (head->scope == WIRE_TOMBSTONE_SCOPE_NAME)
             return id;
@@ -347,7 +348,7 @@ size_t entry_live(const struct store *store, const char *key, uint32_t ret_ids[U
     for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
          at = index_next(&store->entries_by_key, at)) {
         const struct version *head = entry_at(store, id)->head;
-        if (head->deleted || strcmp(head->view.key, key) != 0)
+        if (head->deleted || !string_equal(head->view.key, key))
             break;
         ASSERT(count < UIDS_MAX);
         ret_ids[count++] = id;

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "serials.h"
 
 /* How much a record can grow if it gets a parent, an original, a creator and another version. */

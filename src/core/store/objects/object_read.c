@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/text.h"
 #include "records/records.h"
 #include "store/count.h"
 #include "store/deleted_version.h"
@@ -83,7 +83,7 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
         const struct store_object *object = &head->view;
         if (!string_has_prefix(object->key, walk->prefix))
             break;
-        const bool is_newest = walk->after == NULL || strcmp(walk->after, object->key) != 0;
+        const bool is_newest = walk->after == NULL || !string_equal(walk->after, object->key);
         walk->after = object->key;
         if (is_newest && !head->deleted && (walk->is_raw || !is_hidden(store, object))) {
             trail_enter(&store->reads->trail, object->key, object->version.hlc,

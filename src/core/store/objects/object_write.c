@@ -4,11 +4,11 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "serials.h"
 #include "store/proposals.h"
 #include "store/revision.h"

@@ -6,6 +6,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "entries.h"
 #include "serials.h"
 #include "store/archive.h"
@@ -18,7 +19,7 @@ static bool find(const struct set_aside *list, const char *key, size_t *ret_inde
     size_t at;
     BISECT(at, list->count, strcmp(list->objects[at]->view.key, key) < 0);
     *ret_index = at;
-    return at < list->count && strcmp(list->objects[at]->view.key, key) == 0;
+    return at < list->count && string_equal(list->objects[at]->view.key, key);
 }
 
 /* Persists a copy under a hash, because an object key may be too long for the disk. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 
 json_t *field_at(const json_t *json, const char *path)
 {
@@ -42,7 +43,7 @@ bool field_true(const json_t *json, const char *path)
 json_t *field_find(const json_t *list, const char *key, const char *value)
 {
     JSON_ARRAY_FOREACH (item, list) {
-        if (strcmp(field_text(item, key), value) == 0)
+        if (string_equal(field_text(item, key), value))
             return item;
     }
     return NULL;
@@ -58,7 +59,7 @@ json_t *field_selector(const json_t *workload)
     json_t *selector = field_at(workload, "spec.selector");
     json_t *labels = json_object_get(selector, "matchLabels");
     /* A ReplicationController's selector is a plain label map. */
-    return json_is_object(labels) || strcmp(field_text(workload, "apiVersion"), "v1") != 0
+    return json_is_object(labels) || !string_equal(field_text(workload, "apiVersion"), "v1")
                ? labels
                : selector;
 }

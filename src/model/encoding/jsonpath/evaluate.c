@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jsonpath_internal.h"
 
 struct search {
@@ -69,9 +70,9 @@ static bool holds(const char *comparison, const json_t *left, const json_t *righ
         return left != NULL;
     if (left == NULL || right == NULL)
         return false;
-    if (strcmp(comparison, "==") == 0)
+    if (string_equal(comparison, "=="))
         return equal;
-    if (strcmp(comparison, "!=") == 0)
+    if (string_equal(comparison, "!="))
         return !equal;
     bool comparable = (json_is_string(left) && json_is_string(right)) ||
                       (json_is_number(left) && json_is_number(right));

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "jsonpath_internal.h"
 
 /* Maximum nesting of filters and of ranges. */
@@ -214,7 +215,7 @@ static int take_path(struct parser *parser, struct jsonpath_path *path)
         (void)take(parser, "@");
     for (;;) {
         int result = 0;
-        if (strncmp(parser->at, "..", 2) == 0) {
+        if (string_has_prefix(parser->at, "..")) {
             parser->at += 2;
             (void)add_step(path, STEP_DESCENDANTS);
             result = *parser->at == '[' ? 0 : take_field(parser, path);

@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/protobuf_tables.h"
 #include "model/encoding/protobuf_wire.h"
@@ -376,9 +377,9 @@ bool model_protobuf_find_kind(const char *api_version, const char *kind, uint16_
     for (uint16_t i = 0; i < model_protobuf_messages_count; i++) {
         const struct protobuf_message *message = &model_protobuf_messages[i];
         /* Clients send DeleteOptions with the API version of the object that they delete. */
-        bool any_version = strcmp(message->api_version, "meta.k8s.io/v1") == 0;
-        if (message->api_version[0] != '\0' && strcmp(message->name, kind) == 0 &&
-            (any_version || strcmp(message->api_version, api_version) == 0)) {
+        bool any_version = string_equal(message->api_version, "meta.k8s.io/v1");
+        if (message->api_version[0] != '\0' && string_equal(message->name, kind) &&
+            (any_version || string_equal(message->api_version, api_version))) {
             *ret_index = i;
             return true;
         }

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
@@ -142,7 +143,7 @@ static json_t *list_items(const json_t *json)
 {
     const char *kind = model_json_text(json, "kind");
     size_t count = kind != NULL ? strlen(kind) : 0;
-    if (count < 4 || strcmp(kind + count - 4, "List") != 0)
+    if (count < 4 || !string_equal(kind + count - 4, "List"))
         return NULL;
     json_t *items = json_object_get(json, "items");
     return json_is_array(items) ? items : NULL;
@@ -153,7 +154,7 @@ static void inherit_type(const json_t *list, json_t *item)
 {
     const char *kind = model_json_text(list, "kind");
     json_t *version = json_object_get(list, "apiVersion");
-    if (strcmp(kind, "List") == 0 || version == NULL || !json_is_object(item) ||
+    if (string_equal(kind, "List") || version == NULL || !json_is_object(item) ||
         json_object_get(item, "kind") != NULL || json_object_get(item, "apiVersion") != NULL)
         return;
     model_json_put(item, "apiVersion", json_incref(version));

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "segments.h"
 
@@ -77,7 +78,7 @@ static int check_depth(struct model_composer *composer, yaml_mark_t mark, uint32
 static struct model_compose_anchor *anchor_find(struct model_composer *composer, const char *name)
 {
     for (size_t i = composer->anchors_count; i > 0; i--)
-        if (strcmp(composer->anchors[i - 1].name, name) == 0)
+        if (string_equal(composer->anchors[i - 1].name, name))
             return &composer->anchors[i - 1];
     return NULL;
 }
@@ -218,7 +219,7 @@ static int compose_sequence(struct model_composer *composer, uint32_t depth, uin
 static int check_collection_tag(struct model_composer *composer, yaml_mark_t mark,
                                 const yaml_char_t *tag, const char *name)
 {
-    if (tag == NULL || strcmp((const char *)tag, "!") == 0 ||
+    if (tag == NULL || string_equal((const char *)tag, "!") ||
         model_compose_tag_is((const char *)tag, name) ||
         model_compose_local_tag(composer, tag) != NULL)
         return 0;

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "parser.h"
@@ -26,7 +27,7 @@ static int fail_duplicate(struct model_composer *composer, const struct mapping 
     /* Find the line of the first definition. The initial value is for the key "<<". */
     size_t line_first = model_compose_position(composer, mapping->merge_mark).line;
     for (size_t i = mapping->base; i < composer->open_count; i++)
-        if (strcmp(composer->open[i].key, key) == 0)
+        if (string_equal(composer->open[i].key, key))
             line_first = composer->open[i].at.line;
     composer->failed_at = model_compose_position(composer, mark);
     return error_set(composer->error, ERROR_INVALID,
@@ -57,7 +58,7 @@ static void replace_position(struct model_composer *composer, const struct mappi
                              const char *key, uint32_t node)
 {
     for (size_t i = mapping->base; i < composer->open_count; i++)
-        if (strcmp(composer->open[i].key, key) == 0)
+        if (string_equal(composer->open[i].key, key))
             composer->open[i].node = node;
 }
 
@@ -160,7 +161,7 @@ int model_compose_mapping(struct model_composer *composer, uint32_t depth, uint3
         result = model_compose_key(composer, &event, &key);
         if (result == 0) {
             bool is_merge =
-                strcmp(key, "<<") == 0 && event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+                string_equal(key, "<<") && event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
             result = member_add(composer, &mapping, event.start_mark, key, is_merge);
         }
         yaml_event_delete(&event);

@@ -3,6 +3,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 #include "parser.h"
 #include "scalar.h"
@@ -43,13 +44,13 @@ int model_compose_charge(struct model_composer *composer, yaml_mark_t mark, uint
 bool model_compose_tag_is(const char *tag, const char *name)
 {
     static const char core[] = "tag:yaml.org,2002:";
-    return strncmp(tag, core, sizeof(core) - 1) == 0 && strcmp(tag + sizeof(core) - 1, name) == 0;
+    return strncmp(tag, core, sizeof(core) - 1) == 0 && string_equal(tag + sizeof(core) - 1, name);
 }
 
 const char *model_compose_local_tag(const struct model_composer *composer, const yaml_char_t *tag)
 {
     for (size_t i = 0; tag != NULL && composer->tags != NULL && composer->tags[i] != NULL; i++)
-        if (strcmp((const char *)tag, composer->tags[i]) == 0)
+        if (string_equal((const char *)tag, composer->tags[i]))
             return composer->tags[i];
     return NULL;
 }
@@ -66,7 +67,7 @@ static int resolve_tagged(struct model_composer *composer, const yaml_event_t *e
                           const char *text, size_t size_bytes, json_t **ret_json)
 {
     const char *tag = (const char *)event->data.scalar.tag;
-    if (strcmp(tag, "!") == 0 || model_compose_tag_is(tag, "str") ||
+    if (string_equal(tag, "!") || model_compose_tag_is(tag, "str") ||
         model_compose_local_tag(composer, event->data.scalar.tag) != NULL) {
         *ret_json = json_stringn(text, size_bytes);
         return 0;

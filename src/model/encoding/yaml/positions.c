@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/yaml_modern.h"
 
 struct model_positions *model_positions_new(void)
@@ -49,7 +50,7 @@ const struct model_position_child *model_positions_child(const struct model_posi
     if (key == NULL)
         return index < parent->children_count ? &children[index] : NULL;
     for (size_t i = 0; i < parent->children_count; i++)
-        if (children[i].key != NULL && strcmp(children[i].key, key) == 0)
+        if (children[i].key != NULL && string_equal(children[i].key, key))
             return &children[i];
     return NULL;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "encoding/json/json.h"
 
 /* Maximum length of a number. Longer scalars are strings. */
@@ -118,7 +119,7 @@ json_t *model_scalar_resolve(const char *text, size_t size_bytes)
 
 bool model_scalar_needs_quotes(const char *text, size_t size_bytes)
 {
-    if (strcmp(text, "<<") == 0 || strcmp(text, "=") == 0)
+    if (string_equal(text, "<<") || string_equal(text, "="))
         return true;
     json_auto_t *value = model_scalar_resolve(text, size_bytes);
     bool other = !json_is_string(value);

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "matching.h"
 #include "validation/formats.h"
 

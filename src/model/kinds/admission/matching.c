@@ -4,6 +4,7 @@
 
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 
 /* ---- Rules */
 
@@ -53,7 +54,7 @@ static void check_resources(struct model_checker *checker, const json_t *list,
         check_uncovered(checker, seen, json_sprintf("*%s", slash), item, MODEL_PATH_INDEX(path, i));
         model_json_put(seen, item, json_true());
     }
-    if (json_list_has(list, "*") && strcmp(last_plain, "*") != 0)
+    if (json_list_has(list, "*") && !string_equal(last_plain, "*"))
         model_check_report(
             checker, path, MODEL_REASON_INVALID,
             "if '*' is present, must not specify other resources without subresources");
@@ -99,7 +100,7 @@ void model_check_match_conditions(struct model_checker *checker, const json_t *l
             model_check_report(checker, at, MODEL_REASON_REQUIRED, "must not be empty");
         else if (cel_compile(source, variables, variables_count, budget, &program, &error) < 0)
             model_check_report_lines(checker, at, MODEL_REASON_INVALID, "%s", error.message);
-        else if (strcmp(cel_program_type(program), "bool") != 0)
+        else if (!string_equal(cel_program_type(program), "bool"))
             model_check_report(checker, at, MODEL_REASON_INVALID,
                                "must evaluate to bool but got %s", cel_program_type(program));
         cel_program_free(program);

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "matching.h"
 
 static void check_review_versions(struct model_checker *checker, const json_t *list,
@@ -18,7 +19,7 @@ static void check_review_versions(struct model_checker *checker, const json_t *l
         if (first < i)
             model_check_report(checker, MODEL_PATH_INDEX(path, i), MODEL_REASON_INVALID,
                                "duplicate version");
-        has_known = has_known || strcmp(version, "v1") == 0 || strcmp(version, "v1beta1") == 0;
+        has_known = has_known || string_equal(version, "v1") || string_equal(version, "v1beta1");
     }
     if (!has_known && list != NULL)
         model_check_report(checker, path, MODEL_REASON_INVALID,

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 /* ---- Decoding */
 
 /* ---- Schema */
@@ -20,7 +22,7 @@ void model_check_pod_failure_policy_on_exit_codes_requirement(struct model_check
                                                               json_t *object,
                                                               const struct model_path *path)
 {
-    const bool is_in = strcmp(field_text(object, "operator"), "In") == 0;
+    const bool is_in = string_equal(field_text(object, "operator"), "In");
     const json_t *values = json_object_get(object, "values");
     const struct model_path *list = MODEL_PATH_KEY(path, "values");
     json_int_t previous = INT64_MIN;
@@ -51,7 +53,7 @@ static void check_rule_in_job(struct model_checker *checker, const json_t *spec,
         model_check_ratcheted(checker, MODEL_PATH_KEY(path, "onExitCodes.containerName"),
                               MODEL_REASON_INVALID, "the template has no container named '%s'",
                               container);
-    if (strcmp(field_text(rule, "action"), "FailIndex") == 0 &&
+    if (string_equal(field_text(rule, "action"), "FailIndex") &&
         json_object_get(spec, "backoffLimitPerIndex") == NULL)
         model_check_ratcheted(checker, MODEL_PATH_KEY(path, "action"), MODEL_REASON_INVALID,
                               "FailIndex requires backoffLimitPerIndex");
@@ -65,12 +67,12 @@ void model_check_failure_policy(struct model_checker *checker, const json_t *spe
     const struct model_path *at = MODEL_PATH_KEY(path, "podFailurePolicy");
     if (policy == NULL)
         return;
-    if (strcmp(field_text(spec, "template.spec.restartPolicy"), "Never") != 0)
+    if (!string_equal(field_text(spec, "template.spec.restartPolicy"), "Never"))
         model_check_report_as(checker,
                               MODEL_CAUSES(MODEL_AT("template.spec.restartPolicy", INVALID,
                                                     "must be Never with a podFailurePolicy")),
                               at, MODEL_REASON_INVALID, "requires restartPolicy: Never");
-    if (strcmp(field_text(spec, "podReplacementPolicy"), "TerminatingOrFailed") == 0)
+    if (string_equal(field_text(spec, "podReplacementPolicy"), "TerminatingOrFailed"))
         model_check_ratcheted(checker, MODEL_PATH_KEY(path, "podReplacementPolicy"),
                               MODEL_REASON_NOT_SUPPORTED, "must be Failed with a podFailurePolicy");
     for (size_t i = 0; i < json_array_size(rules); i++)

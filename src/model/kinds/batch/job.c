@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "decode/template.h"
@@ -76,7 +75,7 @@ static bool is_gang(const json_t *metadata)
 {
     const json_t *annotations = json_object_get(metadata, "annotations");
     const char *value = json_string_value(json_object_get(annotations, GANG_NAME));
-    return value != NULL && strcmp(value, "true") == 0;
+    return value != NULL && string_equal(value, "true");
 }
 
 /* Validates a gang-scheduled Job. Its pods find the first pod through a Service named after the
@@ -93,7 +92,7 @@ static void check_gang(struct model_checker *checker, json_t *object, const stru
     if (field_true(spec, "manualSelector"))
         model_check_report(checker, MODEL_PATH_KEY(here, "manualSelector"), MODEL_REASON_INVALID,
                            "must be false in a gang Job: its Service selects the pods by job-name");
-    if (mode == NULL || strcmp(mode, "Indexed") != 0)
+    if (mode == NULL || !string_equal(mode, "Indexed"))
         model_check_report(checker, MODEL_PATH_KEY(here, "completionMode"), MODEL_REASON_INVALID,
                            "must be Indexed in a gang Job (" GANG_NAME "): each pod needs a rank");
     if (json_integer_value(json_object_get(spec, "parallelism")) !=
@@ -175,7 +174,7 @@ void model_check_job_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
     const char *mode = model_json_text(object, "completionMode");
-    bool indexed = mode != NULL && strcmp(mode, "Indexed") == 0;
+    bool indexed = mode != NULL && string_equal(mode, "Indexed");
     const json_t *completions = json_object_get(object, "completions");
     const char *restart = model_json_text(
         json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
@@ -183,7 +182,7 @@ void model_check_job_spec(struct model_checker *checker, json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(path, "template"), MODEL_REASON_TOO_LONG,
                            "is too large after the grid values are substituted; use fewer "
                            "$(params.NAME) references");
-    if (restart == NULL || strcmp(restart, "Always") == 0)
+    if (restart == NULL || string_equal(restart, "Always"))
         model_check_report(checker,
                            MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec"),
                                           "restartPolicy"),
@@ -223,7 +222,7 @@ static json_t *without_directives(const json_t *job)
 
 static bool is_indexed(const json_t *job)
 {
-    return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
+    return string_equal(field_text(job, "spec.completionMode"), "Indexed");
 }
 
 /* Returns why an update cannot change completions, or NULL if it can. */
@@ -340,11 +339,11 @@ static void decode(struct derivation *decoder, struct bytes text, struct model_w
         .completions = spec->completions,
         .any_completes = !spec->has_completions,
         .indexed = indexed,
-        .gang = strcmp(model_pairs_text(annotations, GANG_NAME), "true") == 0,
+        .gang = string_equal(model_pairs_text(annotations, GANG_NAME), "true"),
         .has_results = model_pairs_get(annotations, MODEL_ANNOTATION_GRID) != NULL,
         .suspended = spec->suspend,
         .is_external = spec->managed_by[0] != '\0' &&
-                       strcmp(spec->managed_by, "kubernetes.io/job-controller") != 0,
+                       !string_equal(spec->managed_by, "kubernetes.io/job-controller"),
         .retries = spec->has_backoff_limit ? spec->backoff_limit : 6,
         .retries_per_index =
             spec->has_backoff_limit_per_index ? spec->backoff_limit_per_index : UINT32_MAX,
@@ -367,9 +366,9 @@ static void decode(struct derivation *decoder, struct bytes text, struct model_w
 
 static void fill_status(const json_t *object, struct model_cell *cell)
 {
-    bool failed = strcmp(field_condition(object, "Failed"), "True") == 0;
-    bool complete = strcmp(field_condition(object, "Complete"), "True") == 0;
-    bool suspended = strcmp(field_condition(object, "Suspended"), "True") == 0;
+    bool failed = string_equal(field_condition(object, "Failed"), "True");
+    bool complete = string_equal(field_condition(object, "Complete"), "True");
+    bool suspended = string_equal(field_condition(object, "Suspended"), "True");
     buf_append_text(&cell->text, failed      ? "Failed"
                                  : complete  ? "Complete"
                                  : suspended ? "Suspended"

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "steps.h"
 
 void model_check_pipeline_run(struct model_checker *checker, json_t *object,
@@ -33,9 +34,9 @@ static void fill_status(const json_t *object, struct model_cell *cell)
 {
     const char *phase = field_text(object, "status.phase");
     buf_append_text(&cell->text, phase[0] != '\0' ? phase : "Pending");
-    cell->tone = strcmp(phase, "Failed") == 0      ? TONE_BAD
-                 : strcmp(phase, "Succeeded") == 0 ? TONE_GOOD
-                                                   : TONE_NONE;
+    cell->tone = string_equal(phase, "Failed")      ? TONE_BAD
+                 : string_equal(phase, "Succeeded") ? TONE_GOOD
+                                                    : TONE_NONE;
 }
 
 /* Shows finished steps, including skipped ones, out of the total. */
@@ -44,7 +45,7 @@ static void fill_steps(const json_t *object, struct model_cell *cell)
     size_t ended_count = 0;
     JSON_ARRAY_FOREACH (step, field_at(object, "status.steps")) {
         const char *phase = field_text(step, "phase");
-        ended_count += strcmp(phase, "Waiting") != 0 && strcmp(phase, "Running") != 0;
+        ended_count += !string_equal(phase, "Waiting") && !string_equal(phase, "Running");
     }
     buf_printf(&cell->text, "%zu/%zu", ended_count,
                json_array_size(field_at(object, "spec.steps")));

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
 #include "pipeline/condition.h"
@@ -55,7 +56,7 @@ void model_check_pipeline_mlflow(struct model_checker *checker, json_t *object,
                                  const struct model_path *path)
 {
     const char *uri = model_json_text(object, "uri");
-    if (uri != NULL && strncmp(uri, "http://", 7) != 0 && strncmp(uri, "https://", 8) != 0)
+    if (uri != NULL && !string_has_prefix(uri, "http://") && !string_has_prefix(uri, "https://"))
         model_check_report(checker, MODEL_PATH_KEY(path, "uri"), MODEL_REASON_INVALID,
                            "must start with http:// or https://");
 }

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/validation/suggest.h"
 #include "pipeline/references.h"
 

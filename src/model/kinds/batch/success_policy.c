@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "model/object/job.h"
 
 /* ---- Rules that involve the rest of the Job */
@@ -32,7 +33,7 @@ void model_check_success_policy(struct model_checker *checker, const json_t *spe
 {
     const json_t *rules = field_at(spec, "successPolicy.rules");
     const struct model_path *at = MODEL_PATH_KEY(path, "successPolicy");
-    if (rules != NULL && strcmp(field_text(spec, "completionMode"), "Indexed") != 0) {
+    if (rules != NULL && !string_equal(field_text(spec, "completionMode"), "Indexed")) {
         model_check_report(checker, at, MODEL_REASON_INVALID,
                            "is allowed only when completionMode is Indexed");
         return;

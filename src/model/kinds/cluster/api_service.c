@@ -1,6 +1,7 @@
 /* apiregistration.k8s.io/v1 APIService: the server of one version of an API group. */
 #include <string.h>
 
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/object/scale_decision.h"
 
@@ -10,7 +11,7 @@ static void check_group(struct model_checker *checker, const json_t *spec,
     const char *group = field_text(spec, "group");
     if (json_object_get(spec, "service") == NULL || model_group_is_custom(group))
         return;
-    if (strcmp(group, MODEL_RESOURCE_METRICS_GROUP) == 0)
+    if (string_equal(group, MODEL_RESOURCE_METRICS_GROUP))
         model_check_warn(checker, path, "Shoal serves %s itself, and does not call the Service",
                          group);
     else
@@ -27,7 +28,7 @@ void model_check_api_service_spec(struct model_checker *checker, json_t *spec,
     if (first >= '0' && first <= '9')
         model_check_report(checker, MODEL_PATH_KEY(path, "version"), MODEL_REASON_INVALID,
                            "must start with a letter");
-    if (field_text(spec, "group")[0] == '\0' && strcmp(field_text(spec, "version"), "v1") != 0)
+    if (field_text(spec, "group")[0] == '\0' && !string_equal(field_text(spec, "version"), "v1"))
         model_check_report(checker, MODEL_PATH_KEY(path, "group"), MODEL_REASON_REQUIRED,
                            "is required unless version is v1");
     if (is_local && has_bundle)
@@ -45,7 +46,7 @@ void model_check_api_service(struct model_checker *checker, json_t *object,
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "%s.%s", field_text(object, "spec.version"),
                field_text(object, "spec.group"));
-    if (strcmp(field_text(object, "metadata.name"), buf_text(&name)) != 0)
+    if (!string_equal(field_text(object, "metadata.name"), buf_text(&name)))
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
                            MODEL_REASON_INVALID, "must be the version and the group: \"%s\"",
                            buf_text(&name));
@@ -69,7 +70,7 @@ static void fill_available(const json_t *object, struct model_cell *cell)
     const json_t *condition =
         field_find(field_at(object, "status.conditions"), "type", "Available");
     buf_append_text(&cell->text, condition != NULL ? field_text(condition, "status") : "Unknown");
-    if (strcmp(field_text(condition, "status"), "False") == 0)
+    if (string_equal(field_text(condition, "status"), "False"))
         buf_printf(&cell->text, " (%s)", field_text(condition, "reason"));
 }
 

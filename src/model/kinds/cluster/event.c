@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "event_v1.h"
 #include "kinds/common.h"
 #include "model/units/timestamp.h"
@@ -92,7 +93,7 @@ static void fill_count(const json_t *event, struct model_cell *cell)
 static void fill_type(const json_t *event, struct model_cell *cell)
 {
     buf_append_text(&cell->text, field_text(event, "type"));
-    cell->tone = strcmp(field_text(event, "type"), "Warning") == 0 ? TONE_WARN : TONE_NONE;
+    cell->tone = string_equal(field_text(event, "type"), "Warning") ? TONE_WARN : TONE_NONE;
 }
 
 /* Shows the object in lowercase, as kubectl does: "pod/web-1". */

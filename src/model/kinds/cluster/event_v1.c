@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "validation/formats.h"
 
@@ -73,7 +74,7 @@ static const char *check_create(const json_t *event, const char **ret_field)
     if (value_of(event, "eventTime") == NULL)
         return "Required value";
     *ret_field = "type";
-    if (strcmp(type, "Normal") != 0 && strcmp(type, "Warning") != 0)
+    if (!string_equal(type, "Normal") && !string_equal(type, "Warning"))
         return "must be Normal or Warning";
     for (size_t i = 0; i < ARRAY_LENGTH(renamed); i++) {
         *ret_field = renamed[i].core;
@@ -89,7 +90,7 @@ static const char *check_update(const json_t *before, const json_t *after, const
     const struct model_schema_object *schema = model_kind_event.schema;
     for (size_t i = 0; i < schema->fields_count; i++) {
         *ret_field = schema->fields[i].name;
-        if (strcmp(*ret_field, "metadata") != 0 && strcmp(*ret_field, "series") != 0 &&
+        if (!string_equal(*ret_field, "metadata") && !string_equal(*ret_field, "series") &&
             !is_unchanged(before, after, *ret_field))
             return "field is immutable";
     }

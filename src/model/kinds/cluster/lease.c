@@ -1,6 +1,7 @@
 /* coordination.k8s.io/v1 Lease: a lock with a holder and a duration, used for leader election. */
 #include <string.h>
 
+#include "base/text.h"
 #include "kinds/common.h"
 #include "validation/times.h"
 
@@ -11,7 +12,7 @@ void model_check_lease_spec(struct model_checker *checker, json_t *spec,
     model_check_micro_time(checker, spec, "acquireTime", path);
     model_check_micro_time(checker, spec, "renewTime", path);
     if (strategy[0] != '\0' && strchr(strategy, '/') == NULL &&
-        strcmp(strategy, "OldestEmulationVersion") != 0)
+        !string_equal(strategy, "OldestEmulationVersion"))
         model_check_report(checker, MODEL_PATH_KEY(path, "strategy"), MODEL_REASON_NOT_SUPPORTED,
                            "must be OldestEmulationVersion or a name with a domain prefix");
     if (strategy[0] == '\0' && field_text(spec, "preferredHolder")[0] != '\0')

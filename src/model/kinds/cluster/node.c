@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/display.h"
@@ -15,7 +15,7 @@
 static void fill_status(const json_t *node, struct model_cell *cell)
 {
     const char *ready = field_condition(node, "Ready");
-    bool is_ready = strcmp(ready, "True") == 0;
+    bool is_ready = string_equal(ready, "True");
     buf_append_text(&cell->text, is_ready ? "Ready" : ready[0] != '\0' ? "NotReady" : "Unknown");
     if (field_true(node, "spec.unschedulable"))
         buf_append_text(&cell->text, ",SchedulingDisabled");
@@ -105,7 +105,7 @@ static int check_taint(const json_t *taint, struct error *error)
                    error) < 0)
         return -1;
     for (size_t i = 0; i < ARRAY_LENGTH(effects); i++)
-        if (strcmp(effects[i], effect) == 0)
+        if (string_equal(effects[i], effect))
             return 0;
     return error_set(error, ERROR_INVALID,
                      "spec.taints[].effect: must be NoSchedule, PreferNoSchedule or NoExecute, "

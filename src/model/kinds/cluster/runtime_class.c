@@ -2,14 +2,15 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "kinds/common.h"
 
 void model_check_overhead(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
     JSON_OBJECT_FOREACH (name, amount, json_object_get(object, "podFixed")) {
-        if (strcmp(name, "cpu") != 0 && strcmp(name, "memory") != 0 &&
-            strcmp(name, "ephemeral-storage") != 0)
+        if (!string_equal(name, "cpu") && !string_equal(name, "memory") &&
+            !string_equal(name, "ephemeral-storage"))
             model_check_report(
                 checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "podFixed"), name),
                 MODEL_REASON_NOT_SUPPORTED,

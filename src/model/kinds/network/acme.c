@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/validation/name.h"
 
@@ -39,7 +39,7 @@ void model_check_acme_domain(struct model_checker *checker, json_t *object,
     const json_t *names = json_object_get(object, "namespaces");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_text(json_array_get(names, i));
-        if (strcmp(name, "*") != 0 && !model_is_namespace_name(name))
+        if (!string_equal(name, "*") && !model_is_namespace_name(name))
             model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "namespaces"), i),
                                MODEL_REASON_INVALID, "must be the name of a namespace, or \"*\"");
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/decode/endpoints.h"
 #include "validation/formats.h"
@@ -17,8 +18,8 @@ static void check_address(struct model_checker *checker, const char *type, const
     struct address address;
     struct error ignored = ERROR_INIT;
     const bool is_ip = address_parse(text, 0, &address, &ignored) == 0;
-    const bool wants_ipv4 = strcmp(type, "IPv4") == 0;
-    if (strcmp(type, "FQDN") == 0) {
+    const bool wants_ipv4 = string_equal(type, "IPv4");
+    if (string_equal(type, "FQDN")) {
         if (is_ip || strchr(text, '.') == NULL || !model_format_fits(MODEL_FORMAT_DNS_NAME, text))
             model_check_report(checker, path, MODEL_REASON_INVALID,
                                "must be a fully qualified domain name, such as db.example.org");
@@ -38,7 +39,7 @@ void model_check_endpoint(struct model_checker *checker, json_t *object,
     const struct model_path *list = MODEL_PATH_KEY(path, "addresses");
     bool is_known = false;
     for (size_t i = 0; type != NULL && types[i] != NULL; i++)
-        is_known = is_known || strcmp(type, types[i]) == 0;
+        is_known = is_known || string_equal(type, types[i]);
     for (size_t i = 0; is_known && i < json_array_size(addresses); i++)
         check_address(checker, type, json_text(json_array_get(addresses, i)),
                       MODEL_PATH_INDEX(list, i));
@@ -65,10 +66,10 @@ void model_check_endpoint_slice(struct model_checker *checker, json_t *object,
     const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
     if (!model_check_is_manifest(checker))
         return;
-    if (type != NULL && strcmp(type, "IPv4") != 0)
+    if (type != NULL && !string_equal(type, "IPv4"))
         model_check_report(checker, MODEL_PATH_KEY(path, "addressType"), MODEL_REASON_NOT_SUPPORTED,
                            "must be IPv4%s",
-                           strcmp(type, "FQDN") == 0
+                           string_equal(type, "FQDN")
                                ? "; for a DNS name, create a Service of type ExternalName"
                                : "; Services do not support IPv6");
     if (json_object_get(labels, MODEL_LABEL_SERVICE_NAME) == NULL &&

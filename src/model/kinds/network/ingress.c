@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "decode/access_annotations.h"
 #include "kinds/common.h"
 #include "validation/acme_annotations.h"
@@ -27,7 +28,7 @@ static bool is_path_text(const char *text)
 
 static bool is_flag(const char *text)
 {
-    return strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
+    return string_equal(text, "true") || string_equal(text, "false");
 }
 
 static bool is_number(const char *text)
@@ -106,11 +107,11 @@ static void check_annotation(struct model_checker *checker, const char *name, co
                              const struct model_path *path)
 {
     size_t i = 0;
-    while (i < ARRAY_LENGTH(annotations) && strcmp(name, annotations[i].name) != 0)
+    while (i < ARRAY_LENGTH(annotations) && !string_equal(name, annotations[i].name))
         i++;
     if (i == ARRAY_LENGTH(annotations)) {
-        bool known = strcmp(value, "HTTP") == 0 || strcmp(value, "GRPC") == 0;
-        if (strcmp(name, "backend-protocol") != 0 || !known)
+        bool known = string_equal(value, "HTTP") || string_equal(value, "GRPC");
+        if (!string_equal(name, "backend-protocol") || !known)
             model_check_warn(checker, path, "is ignored");
     } else if (annotations[i].fits == NULL) {
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, "is not supported: %s",
@@ -195,7 +196,7 @@ static void check_annotations(struct model_checker *checker, const json_t *objec
     KUBE_LOCAL_TREE(object_meta, typed, json_object_get(object, "metadata"));
     model_check_access(typed, report_access, &(struct access_check){checker, at});
     if (has_access &&
-        strcmp(json_text(json_object_get(pairs, MODEL_INGRESS_ANNOTATION "canary")), "true") == 0)
+        string_equal(json_text(json_object_get(pairs, MODEL_INGRESS_ANNOTATION "canary")), "true"))
         model_check_warn(
             checker, at,
             "the main Ingress's access rules and limits apply to a canary; this canary "
@@ -232,12 +233,12 @@ void model_check_http_ingress_path(struct model_checker *checker, json_t *object
 {
     const char *text = model_json_text(object, "path"), *type = model_json_text(object, "pathType");
     const struct model_path *at = MODEL_PATH_KEY(path, "path");
-    bool exact = type != NULL && strcmp(type, "Exact") == 0;
+    bool exact = type != NULL && string_equal(type, "Exact");
     size_t path_bytes;
     int rest;
     if (text == NULL && exact)
         model_check_report(checker, at, MODEL_REASON_INVALID, "is required when pathType is Exact");
-    else if (text == NULL && type != NULL && strcmp(type, "Prefix") == 0)
+    else if (text == NULL && type != NULL && string_equal(type, "Prefix"))
         model_check_ratcheted(checker, at, MODEL_REASON_INVALID,
                               "is required when pathType is Prefix; use / for all paths");
     if (text == NULL)
@@ -258,7 +259,7 @@ void model_check_http_ingress_path(struct model_checker *checker, json_t *object
 static void check_host(struct model_checker *checker, const char *host,
                        const struct model_path *path)
 {
-    const char *plain = host != NULL && strncmp(host, "*.", 2) == 0 ? host + 2 : host;
+    const char *plain = host != NULL && string_has_prefix(host, "*.") ? host + 2 : host;
     if (host != NULL && (!model_format_fits(MODEL_FORMAT_SUBDOMAIN, plain) ||
                          model_format_fits(MODEL_FORMAT_IP, plain)))
         model_check_report(checker, path, MODEL_REASON_INVALID,

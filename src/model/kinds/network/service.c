@@ -6,6 +6,7 @@
 #include "base/integer.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/decode/service.h"
 #include "model/decode/service_range.h"
@@ -18,7 +19,7 @@
 static bool is(const json_t *object, const char *key, const char *value)
 {
     const char *text = model_json_text(object, key);
-    return text != NULL && strcmp(text, value) == 0;
+    return text != NULL && string_equal(text, value);
 }
 
 static bool has_node_ports(const json_t *spec)
@@ -51,7 +52,7 @@ static void check_unique(struct model_checker *checker, const json_t *ports, siz
             /* Kubernetes reports a duplicate port at the item, because the protocol counts too. */
             const struct model_path *item = MODEL_PATH_INDEX(path, index);
             bool blames_item =
-                strcmp(fields[field], "port") == 0 && !model_check_is_manifest(checker);
+                string_equal(fields[field], "port") && !model_check_is_manifest(checker);
             model_check_report(checker, blames_item ? item : MODEL_PATH_KEY(item, fields[field]),
                                MODEL_REASON_DUPLICATE, "is already used by ports[%zu]", i);
             break;
@@ -92,7 +93,7 @@ static void check_address(struct model_checker *checker, const json_t *spec,
     struct error ignored = ERROR_INIT;
     if (text == NULL)
         return;
-    if (strcmp(text, "None") == 0) {
+    if (string_equal(text, "None")) {
         if (!is(spec, "type", "ClusterIP"))
             model_check_report_as(checker, MODEL_CAUSES(MODEL_AT("clusterIPs[0]", INVALID, NULL)),
                                   MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_INVALID,
@@ -125,7 +126,7 @@ static void check_families(struct model_checker *checker, json_t *spec,
     const json_t *addresses = json_object_get(spec, "clusterIPs");
     const json_t *families = json_object_get(spec, "ipFamilies");
     const char *family = json_string_value(json_array_get(families, 0));
-    if (family != NULL && strcmp(family, "IPv4") != 0)
+    if (family != NULL && !string_equal(family, "IPv4"))
         model_check_report(checker, MODEL_PATH_KEY(path, "ipFamilies"), MODEL_REASON_NOT_SUPPORTED,
                            "must start with IPv4; Services do not support IPv6");
     if (json_array_size(addresses) > 0 && json_object_get(spec, "clusterIP") == NULL)
@@ -228,7 +229,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 {
     const json_t *was = json_object_get(before, "spec"), *now = json_object_get(after, "spec");
     if (!is(was, "type", "ExternalName") && !is(now, "type", "ExternalName") &&
-        strcmp(field_text(was, "clusterIP"), field_text(now, "clusterIP")) != 0)
+        !string_equal(field_text(was, "clusterIP"), field_text(now, "clusterIP")))
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec.clusterIPs[0]"),
                            MODEL_REASON_INVALID,
                            "field is immutable; delete the Service first or use another name");

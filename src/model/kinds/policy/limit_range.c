@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 
 /* Follows SetDefaults_LimitRangeItem in Kubernetes: `default` falls back to `max`, and
@@ -32,7 +33,7 @@ static void apply_defaults(json_t *item)
 static void check_bound(struct model_checker *checker, const json_t *item,
                         const struct model_path *path, const char *name, const char *bound)
 {
-    const bool is_min = strcmp(bound, "min") == 0;
+    const bool is_min = string_equal(bound, "min");
     JSON_OBJECT_FOREACH (resource, amount, json_object_get(item, name)) {
         const json_t *other = json_object_get(json_object_get(item, bound), resource);
         if (other != NULL &&
@@ -52,7 +53,7 @@ void model_check_limit_range_item(struct model_checker *checker, json_t *object,
                                             {"defaultRequest", "max"},
                                             {"default", "max"}};
     static const char *const defaults[] = {"default", "defaultRequest"};
-    bool container = strcmp(field_text(object, "type"), "Container") == 0;
+    bool container = string_equal(field_text(object, "type"), "Container");
     for (size_t i = 0; i < ARRAY_LENGTH(defaults) && !container; i++)
         if (json_object_get(object, defaults[i]) != NULL)
             model_check_report(checker, MODEL_PATH_KEY(path, defaults[i]), MODEL_REASON_FORBIDDEN,

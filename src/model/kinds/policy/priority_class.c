@@ -1,5 +1,5 @@
 /* scheduling.k8s.io/v1 PriorityClass: decides which pods may preempt others. */
-#include "base/ascii.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/decode/priority.h"
 

@@ -1,9 +1,9 @@
 /* core/v1 ResourceQuota: limits the total resources of a namespace (model/admission/quota.h). */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/admission/quota.h"
 #include "validation/formats.h"
@@ -12,8 +12,8 @@ void model_check_scoped_resource_selector_requirement(struct model_checker *chec
                                                       const struct model_path *path)
 {
     const char *operator= field_text(object, "operator");
-    bool valued = strcmp(operator, "In") == 0 || strcmp(operator, "NotIn") == 0;
-    if (valued && strcmp(field_text(object, "scopeName"), "PriorityClass") != 0)
+    bool valued = string_equal(operator, "In") || string_equal(operator, "NotIn");
+    if (valued && !string_equal(field_text(object, "scopeName"), "PriorityClass"))
         model_check_report(checker, MODEL_PATH_KEY(path, "operator"), MODEL_REASON_INVALID,
                            "must be Exists for a scope other than PriorityClass");
     else if (valued != (json_array_size(json_object_get(object, "values")) > 0) &&
@@ -49,7 +49,7 @@ static void fill(const json_t *object, bool limits, struct model_cell *cell)
     const json_t *used = field_at(object, "status.used");
     JSON_OBJECT_FOREACH (resource, hard, field_at(object, "spec.hard")) {
         const char *amount = json_string_value(json_object_get(used, resource));
-        if ((strncmp(resource, "limits.", 7) == 0) == limits)
+        if ((string_has_prefix(resource, "limits.")) == limits)
             buf_printf(&cell->text, "%s%s: %s/%s", cell->text.size_bytes > 0 ? ", " : "", resource,
                        amount != NULL ? amount : "?", json_text(hard));
     }

@@ -2,8 +2,8 @@
  * runs outside Shoal. */
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/base64.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/units/timestamp.h"
 #include "validation/formats.h"
@@ -29,7 +29,7 @@ void model_check_certificate_signing_request_spec(struct model_checker *checker,
     if (begin == NULL || strstr(begin, "-----END CERTIFICATE REQUEST-----") == NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, "request"), MODEL_REASON_INVALID,
                            "must be a PEM block of type CERTIFICATE REQUEST");
-    if (!is_signer_name(signer) || strcmp(signer, "kubernetes.io/legacy-unknown") == 0)
+    if (!is_signer_name(signer) || string_equal(signer, "kubernetes.io/legacy-unknown"))
         model_check_report(checker, MODEL_PATH_KEY(path, "signerName"), MODEL_REASON_INVALID,
                            "must be a domain and a path, such as example.com/signer");
     else if (string_has_prefix(signer, "kubernetes.io/"))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 
 static void require(struct model_checker *checker, const json_t *object, const char *key,
                     const struct model_path *path, const char *example)
@@ -39,12 +40,12 @@ static void check_subject(struct model_checker *checker, json_t *object,
 {
     const char *kind = model_json_text(object, "kind"),
                *group = model_json_text(object, "apiGroup");
-    bool is_account = kind != NULL && strcmp(kind, "ServiceAccount") == 0;
+    bool is_account = kind != NULL && string_equal(kind, "ServiceAccount");
     const char *wanted = is_account ? "" : MODEL_RBAC_GROUP;
     bool has_namespace = json_object_get(object, "namespace") != NULL;
     if (group == NULL && !is_account)
         model_json_put(object, "apiGroup", json_string(wanted));
-    else if (group != NULL && strcmp(group, wanted) != 0)
+    else if (group != NULL && !string_equal(group, wanted))
         model_check_report(checker, MODEL_PATH_KEY(path, "apiGroup"), MODEL_REASON_NOT_SUPPORTED,
                            "must be \"%s\" for a %s", wanted, kind);
     if (is_account)
@@ -71,11 +72,12 @@ void model_check_role_ref(struct model_checker *checker, json_t *object,
 {
     const char *group = model_json_text(object, "apiGroup"),
                *kind = model_json_text(object, "kind");
-    if (group != NULL && strcmp(group, MODEL_RBAC_GROUP) != 0)
+    if (group != NULL && !string_equal(group, MODEL_RBAC_GROUP))
         model_check_report(checker, MODEL_PATH_KEY(path, "apiGroup"), MODEL_REASON_NOT_SUPPORTED,
                            "must be " MODEL_RBAC_GROUP);
     model_check_ratcheted_format(checker, object, "name", MODEL_FORMAT_PATH_SEGMENT, path);
-    if (kind != NULL && strcmp(kind, "Role") == 0 && checker->kind == MODEL_KIND_CLUSTERROLEBINDING)
+    if (kind != NULL && string_equal(kind, "Role") &&
+        checker->kind == MODEL_KIND_CLUSTERROLEBINDING)
         model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
                            "must be ClusterRole: a Role is namespaced");
 }
@@ -96,7 +98,7 @@ static void fill_subjects(const json_t *object, const char *kind, struct model_c
 {
     JSON_ARRAY_FOREACH (one, json_object_get(object, "subjects")) {
         const char *namespace_name = field_text(one, "namespace");
-        if (strcmp(field_text(one, "kind"), kind) == 0)
+        if (string_equal(field_text(one, "kind"), kind))
             buf_printf(&cell->text, "%s%s%s%s", cell->text.size_bytes > 0 ? ", " : "",
                        namespace_name, namespace_name[0] != '\0' ? "/" : "",
                        field_text(one, "name"));

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/schema/limits.h"
 
@@ -45,13 +46,13 @@ static void check_type(struct model_checker *checker, const json_t *object,
     const json_t *data = json_object_get(object, "data");
     const struct model_path *at = MODEL_PATH_KEY(path, "data");
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
-    if (type != NULL && strcmp(type, "kubernetes.io/service-account-token") == 0 &&
+    if (type != NULL && string_equal(type, "kubernetes.io/service-account-token") &&
         model_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
                            MODEL_REASON_REQUIRED,
                            "must name the token's service account in " ACCOUNT_ANNOTATION);
     for (size_t i = 0; i < ARRAY_LENGTH(types) && type != NULL; i++) {
-        if (strcmp(types[i].type, type) != 0)
+        if (!string_equal(types[i].type, type))
             continue;
         bool has_enough = false;
         for (const char *const *key = types[i].keys; *key != NULL && types[i].one_is_enough; key++)
@@ -113,7 +114,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     static const char *const fixed[] = {"data", "immutable"};
     model_check_immutable(checker, before, after, fixed, ARRAY_LENGTH(fixed), "Secret");
     const char *was = model_json_text(before, "type"), *is = model_json_text(after, "type");
-    if (was != NULL && is != NULL && strcmp(was, is) != 0)
+    if (was != NULL && is != NULL && !string_equal(was, is))
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "type"), MODEL_REASON_INVALID,
                            "field is immutable (currently %.*s); delete the Secret first",
                            MODEL_SHOWN_CHARS_MAX, was);

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "decode/template.h"
 #include "kinds/common.h"
 
@@ -60,7 +61,7 @@ void model_check_daemon_set_update_strategy(struct model_checker *checker, json_
                                             const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    if ((type == NULL || strcmp(type, "RollingUpdate") == 0) &&
+    if ((type == NULL || string_equal(type, "RollingUpdate")) &&
         json_object_get(object, "rollingUpdate") == NULL)
         model_json_put(object, "rollingUpdate",
                        json_pack("{s:i, s:i}", "maxSurge", 0, "maxUnavailable", 1));

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "decode/template.h"
 #include "kinds/common.h"
 #include "model/object/revision.h"
@@ -35,7 +36,7 @@ void model_check_deployment_strategy(struct model_checker *checker, json_t *obje
                                      const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    bool recreate = type != NULL && strcmp(type, "Recreate") == 0;
+    bool recreate = type != NULL && string_equal(type, "Recreate");
     const json_t *rolling = json_object_get(object, "rollingUpdate");
     if (recreate && rolling != NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, "rollingUpdate"), MODEL_REASON_FORBIDDEN,

@@ -81,7 +81,7 @@ void model_check_metric_spec(struct model_checker *checker, json_t *object,
     if (!model_check_has_no_errors(checker) || type == NULL)
         return;
     for (size_t i = 0; i < ARRAY_LENGTH(metric_sources); i++) {
-        const bool is_wanted = strcmp(type, metric_types[i]) == 0;
+        const bool is_wanted = string_equal(type, metric_types[i]);
         if (is_wanted != (json_object_get(object, metric_sources[i]) != NULL))
             model_check_report(checker, MODEL_PATH_KEY(path, metric_sources[i]),
                                is_wanted ? MODEL_REASON_REQUIRED : MODEL_REASON_FORBIDDEN,
@@ -107,7 +107,7 @@ static void check_amount(struct model_checker *checker, const json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_REQUIRED,
                            "is required when type is %s", type);
     /* Checking for "0" suffices, because quantities are already normalized and nonnegative. */
-    if (strcmp(field_text(object, wanted), "0") == 0)
+    if (string_equal(field_text(object, wanted), "0"))
         model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_INVALID,
                            "must be greater than 0");
     if (json_object_get(object, other) != NULL)
@@ -121,7 +121,7 @@ void model_check_value_target(struct model_checker *checker, json_t *object,
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
         return;
-    if (strcmp(type, "Value") == 0)
+    if (string_equal(type, "Value"))
         check_amount(checker, object, path, "value", "averageValue");
     else
         check_amount(checker, object, path, "averageValue", "value");
@@ -133,7 +133,7 @@ void model_check_metric_target(struct model_checker *checker, json_t *object,
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
         return;
-    if (strcmp(type, "Utilization") == 0)
+    if (string_equal(type, "Utilization"))
         check_amount(checker, object, path, "averageUtilization", "averageValue");
     else
         check_amount(checker, object, path, "averageValue", "averageUtilization");
@@ -165,7 +165,7 @@ static json_t *cpu_metric(json_t *percent)
 
 static bool is_cpu_metric(const json_t *metric)
 {
-    return strcmp(field_text(metric, "resource.name"), "cpu") == 0 &&
+    return string_equal(field_text(metric, "resource.name"), "cpu") &&
            field_at(metric, "resource.target.averageUtilization") != NULL;
 }
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "base/text.h"
 #include "kinds/common.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -164,7 +165,7 @@ static void fill_gates(const json_t *pod, struct model_cell *cell)
     size_t open_count = 0;
     JSON_ARRAY_FOREACH (gate, gates) {
         const char *type = field_text(gate, "conditionType");
-        open_count += strcmp(field_condition(pod, type), "True") == 0;
+        open_count += string_equal(field_condition(pod, type), "True");
     }
     if (gates != NULL)
         buf_printf(&cell->text, "%zu/%zu", open_count, json_array_size(gates));

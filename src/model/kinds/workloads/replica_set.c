@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "decode/template.h"
 #include "kinds/common.h"
 
@@ -15,7 +16,7 @@ static void check_pods(struct model_checker *checker, const json_t *object,
     const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
     const json_t *pod_spec = field_at(object, "template.spec");
     const char *restart = model_json_text(pod_spec, "restartPolicy");
-    if (restart != NULL && strcmp(restart, "Always") != 0)
+    if (restart != NULL && !string_equal(restart, "Always"))
         model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
                            MODEL_REASON_NOT_SUPPORTED,
                            "must be Always; use a Job for pods that run to completion");

@@ -91,7 +91,7 @@ void model_check_stateful_set_update_strategy(struct model_checker *checker, jso
                                               const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    bool on_delete = type != NULL && strcmp(type, "OnDelete") == 0;
+    bool on_delete = type != NULL && string_equal(type, "OnDelete");
     if (on_delete && json_object_get(object, "rollingUpdate") != NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, "rollingUpdate"), MODEL_REASON_INVALID,
                            "is allowed only when type is RollingUpdate");

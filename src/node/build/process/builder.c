@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "build_internal.h"
 #include "fetcher.h"
 #include "model/encoding/json_field.h"
@@ -179,7 +180,7 @@ static int build(const json_t *setup, json_t *request, const struct error *why_r
 
 bool builder_wanted(int argc, char **argv)
 {
-    return argc == 2 && strcmp(argv[1], BUILDER_ROLE) == 0 &&
+    return argc == 2 && string_equal(argv[1], BUILDER_ROLE) &&
            fcntl(BUILDER_FD_CONTROL, F_SETFD, FD_CLOEXEC) == 0;
 }
 

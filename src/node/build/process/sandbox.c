@@ -115,7 +115,7 @@ static bool is_permanent(const struct error *error)
         return error->code == ERROR_UNSUPPORTED || error->errnum == EINVAL ||
                error->errnum == EPERM || error->errnum == ENOTSUP;
     (void)file_read_string(AT_FDCWD, "/proc/sys/user/max_user_namespaces", limit, sizeof(limit));
-    return strcmp(limit, "0\n") == 0;
+    return string_equal(limit, "0\n");
 }
 
 static int check_host(const char *directory, struct error *error)

@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/reference.h"
 #include "json.h"
 #include "string_list.h"
@@ -67,14 +68,14 @@ static void parse_health_check(const json_t *settings, struct image_health_check
     struct error ignored = ERROR_INIT;
     bool is_valid = json_get_strings(object, "Test", &test, &ignored) == 0 && test.count > 1 &&
                     test.items[1][0] != '\0';
-    if (is_valid && strcmp(test.items[0], "CMD-SHELL") == 0) {
+    if (is_valid && string_equal(test.items[0], "CMD-SHELL")) {
         is_valid = json_get_strings(settings, "Shell", &check->command, &ignored) == 0;
         if (check->command.count == 0) {
             image_strings_add(&check->command, "/bin/sh");
             image_strings_add(&check->command, "-c");
         }
     } else {
-        is_valid = is_valid && strcmp(test.items[0], "CMD") == 0;
+        is_valid = is_valid && string_equal(test.items[0], "CMD");
     }
     for (size_t i = 1; is_valid && i < test.count; i++)
         image_strings_add(&check->command, test.items[i]);
@@ -114,7 +115,7 @@ static int parse_diff_ids(const json_t *root, struct image_strings *diff_ids, st
                          "\"rootfs\" is missing, so this is not a container image");
     if (json_get_text(rootfs, "type", &type, error) < 0)
         return -1;
-    if (strcmp(type, "layers") != 0)
+    if (!string_equal(type, "layers"))
         return error_set(error, ERROR_UNSUPPORTED,
                          "unsupported rootfs type \"%s\": expected \"layers\"",
                          text_quote(type, quoted));

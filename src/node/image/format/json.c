@@ -6,6 +6,7 @@
 #include "base/json_skip.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "string_list.h"
 
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
@@ -115,7 +116,7 @@ int json_get_digest(const json_t *object, const char *key,
     char quoted[QUOTED_BYTES_MAX];
     if (json_get_text(object, key, &text, error) < 0)
         return -1;
-    if (strncmp(text, "sha512:", 7) == 0)
+    if (string_has_prefix(text, "sha512:"))
         return error_set(error, ERROR_UNSUPPORTED,
                          "field \"%s\" is a sha512 digest; only sha256 is supported", key);
     if (!image_digest_is_valid(text))

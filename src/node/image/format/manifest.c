@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "json.h"
 #include "string_list.h"
 
@@ -76,7 +76,7 @@ static int parse_annotations(const json_t *object, struct descriptor *descriptor
                        error) < 0 ||
         json_get_text(annotations, "vnd.docker.reference.type", &kind, error) < 0)
         return -1;
-    descriptor->is_attestation = strcmp(kind, "attestation-manifest") == 0;
+    descriptor->is_attestation = string_equal(kind, "attestation-manifest");
     return 0;
 }
 
@@ -154,7 +154,7 @@ static int classify_document(const json_t *root, const char *given_type, struct 
                          "the image manifest's \"schemaVersion\" is not 2");
     if (type[0] == '\0')
         type = given_type;
-    else if (given_type[0] != '\0' && strcmp(type, given_type) != 0)
+    else if (given_type[0] != '\0' && !string_equal(type, given_type))
         return error_set(
             error, ERROR_CORRUPT,
             "the manifest is invalid: its media type \"%s\" does not match its descriptor",

@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "string_list.h"
 
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture)
 {
-    bool os_fits = os[0] == '\0' || strcmp(os, "linux") == 0;
-    return os_fits && (architecture[0] == '\0' || strcmp(architecture, wanted_architecture) == 0);
+    bool os_fits = os[0] == '\0' || string_equal(os, "linux");
+    return os_fits && (architecture[0] == '\0' || string_equal(architecture, wanted_architecture));
 }
 
 int platform_fitness(const char *wanted_architecture, const struct descriptor *descriptor)
@@ -18,7 +19,7 @@ int platform_fitness(const char *wanted_architecture, const struct descriptor *d
         return 0;
     if (descriptor->architecture[0] == '\0')
         return 1;
-    bool usual = descriptor->variant[0] == '\0' || strcmp(descriptor->variant, "v8") == 0;
+    bool usual = descriptor->variant[0] == '\0' || string_equal(descriptor->variant, "v8");
     return usual ? 3 : 2; /* Rank a variant such as amd64/v3 lower; it may need a newer CPU. */
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "layer_internal.h"
@@ -179,7 +180,7 @@ static int apply_hardlink(struct unpack *unpack, int dir_fd, const struct layer_
     if (target.base[0] == '\0')
         return error_set(error, ERROR_DENIED,
                          "the layer entry is a hard link to the root directory");
-    if (strcmp(target.text, path->text) == 0)
+    if (string_equal(target.text, path->text))
         return error_set(error, ERROR_CORRUPT, "the layer entry is a hard link to itself");
     if (open_link_target(unpack, &target, &target_fd, &status, error) < 0)
         return -1;
@@ -211,7 +212,7 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
 static int apply_whiteout(struct unpack *unpack, int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
-    if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+    if (name[0] == '\0' || string_equal(name, ".") || string_equal(name, ".."))
         return error_set(error, ERROR_DENIED,
                          "the layer entry is a whiteout for an empty name, \".\" or \"..\"");
     if (mknodat(dir_fd, name, S_IFCHR, makedev(0, 0)) == 0)
@@ -227,7 +228,7 @@ static int apply_whiteout(struct unpack *unpack, int dir_fd, const char *name, s
 static int apply_special(struct unpack *unpack, const struct layer_path *path, int dir_fd,
                          struct error *error)
 {
-    if (strcmp(path->base, WHITEOUT_OPAQUE) == 0) {
+    if (string_equal(path->base, WHITEOUT_OPAQUE)) {
         if (unpack->parent_real[0] != '\0')
             return layer_set_opaque(unpack, unpack->parent_real, "", error);
         /* Record the opaque flag in the layer's info, because overlayfs ignores it on a layer's
@@ -276,7 +277,7 @@ int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct
         return error_set(error, ERROR_DENIED, "the layer entry would replace the root directory");
     bool is_meta = strncmp(path.base, WHITEOUT_META_PREFIX, sizeof(WHITEOUT_META_PREFIX) - 1) == 0;
     if (layer_path_is_inside_whiteout(&path) ||
-        (is_meta && strcmp(path.base, WHITEOUT_OPAQUE) != 0)) {
+        (is_meta && !string_equal(path.base, WHITEOUT_OPAQUE))) {
         warning_add(unpack->warnings, "skipped AUFS metadata (.wh..wh.*)");
         return 0;
     }

@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "layer_internal.h"
 
 /* Highest valid UID or GID. chown(2) treats (uid_t)-1 as "unchanged". */
@@ -36,9 +37,9 @@ struct timespec layer_meta_modified(struct archive_entry *entry)
 
 bool layer_meta_is_kept(const char *name)
 {
-    if (strcmp(name, "security.capability") == 0)
+    if (string_equal(name, "security.capability"))
         return true;
-    return strncmp(name, "user.", 5) == 0 && strncmp(name, "user.overlay.", 13) != 0;
+    return string_has_prefix(name, "user.") && !string_has_prefix(name, "user.overlay.");
 }
 
 static int set_attributes(struct unpack *unpack, int fd, struct archive_entry *entry,

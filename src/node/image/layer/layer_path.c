@@ -6,6 +6,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "files.h"
 #include "layer_internal.h"
 
@@ -126,7 +127,7 @@ int layer_directory_open(struct unpack *unpack, int dir_fd, const char *parent, 
 int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error)
 {
     int fd = -1;
-    if (unpack->parent_fd >= 0 && strcmp(unpack->parent_path, parent) == 0) {
+    if (unpack->parent_fd >= 0 && string_equal(unpack->parent_path, parent)) {
         *ret_fd = unpack->parent_fd;
         return 0;
     }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "files.h"
 #include "layer_internal.h"
 
@@ -141,10 +142,10 @@ static int resolve(struct resolver *resolver, struct error *error)
         name[size_bytes] = '\0';
         memmove(resolver->rest, start + size_bytes, strlen(start + size_bytes) + 1);
         const char *slash = strrchr(resolver->done, '/');
-        if (strcmp(name, "..") == 0)
+        if (string_equal(name, ".."))
             result = restart(resolver, resolver->done,
                              slash == NULL ? 0 : (size_t)(slash - resolver->done), "", error);
-        else if (strcmp(name, ".") != 0)
+        else if (!string_equal(name, "."))
             result = enter(resolver, name, error);
     }
     return result;

@@ -248,9 +248,9 @@ static int resolve(struct resolution *resolution, int *ret_layer_fd, struct erro
         else if (component[0] == '\0')
             result =
                 error_set(error, ERROR_INVALID, "the path in the image is a directory, not a file");
-        else if (strcmp(component, "..") == 0)
+        else if (string_equal(component, ".."))
             result = go_up(resolution, error);
-        else if (strcmp(component, ".") != 0)
+        else if (!string_equal(component, "."))
             result = go_down(resolution, component, ret_layer_fd, error);
     }
     return result < 0 ? -1 : 0;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "image/image.h"
 #include "rootfs.h"
 #include "string_list.h"
@@ -80,7 +81,7 @@ static int find_user(const struct image *image, const char *text, struct image_u
         if (fields.count < 4 || !parse_id(fields.items[2], &uid) ||
             !parse_id(fields.items[3], &gid))
             continue;
-        if (is_number ? uid != wanted : strcmp(fields.items[0], text) != 0)
+        if (is_number ? uid != wanted : !string_equal(fields.items[0], text))
             continue;
         *ret_found = true;
         user->uid = uid;
@@ -99,7 +100,7 @@ static int find_group(char *rest, const char *text, uint32_t *ret_gid, struct er
         return 0;
     while (next_line(&rest, &fields)) {
         uint32_t gid = 0;
-        if (fields.count < 3 || strcmp(fields.items[0], text) != 0 ||
+        if (fields.count < 3 || !string_equal(fields.items[0], text) ||
             !parse_id(fields.items[2], &gid))
             continue;
         *ret_gid = gid;

@@ -69,7 +69,7 @@ static int check_blob(const char *name, const char *digest, struct error *error)
     int size = snprintf(named, sizeof(named), "sha256:%s", hex);
     if (size < 0 || (size_t)size >= sizeof(named) || !image_digest_is_valid(named))
         return 0; /* The file is not named after a digest, so no manifest can refer to it. */
-    if (strcmp(named, digest) != 0)
+    if (!string_equal(named, digest))
         return error_set(error, ERROR_CORRUPT, "digest mismatch: blob %s hashes to %s", named,
                          digest);
     return 0;
@@ -112,7 +112,7 @@ static int put_link(struct bundle *bundle, const char *name, const char *target,
     size_t dir_bytes = slash == NULL ? 0 : (size_t)(slash - name);
     (void)memcpy(path, name, dir_bytes);
     path[dir_bytes] = '\0';
-    while (strncmp(target, "../", 3) == 0 && dir_bytes > 0) {
+    while (string_has_prefix(target, "../") && dir_bytes > 0) {
         target += 3;
         while (dir_bytes > 0 && path[dir_bytes - 1] != '/')
             dir_bytes--;

@@ -38,7 +38,7 @@ struct commit {
 static const struct commit_layer *find_layer(const struct commit *commit, const char *diff_id)
 {
     for (size_t i = 0; i < commit->layers_count; i++)
-        if (strcmp(commit->layers[i].info.diff_id, diff_id) == 0)
+        if (string_equal(commit->layers[i].info.diff_id, diff_id))
             return &commit->layers[i];
     return NULL;
 }
@@ -86,8 +86,8 @@ static bool is_known_pair(const struct commit *commit, const struct plan_layer *
         if (image->blobs_count != image->layers_count + 2)
             continue; /* The index does not list one blob per layer. */
         for (size_t j = 0; j < image->layers_count; j++)
-            if (strcmp(image->layers[j].digest, layer->diff_id) == 0 &&
-                strcmp(image->blobs[j + 2].digest, layer->digest) == 0)
+            if (string_equal(image->layers[j].digest, layer->diff_id) &&
+                string_equal(image->blobs[j + 2].digest, layer->digest))
                 return true;
     }
     return false;
@@ -99,7 +99,7 @@ static int verify_layer(const struct commit *commit, const struct plan_layer *la
                         struct error *error)
 {
     char diff_id[IMAGE_DIGEST_BYTES_MAX];
-    if (strcmp(layer->digest, layer->diff_id) == 0 && layer->file != NULL)
+    if (string_equal(layer->digest, layer->diff_id) && layer->file != NULL)
         return 0;
     int fd = open_blob(commit, layer, error);
     if (fd < 0)

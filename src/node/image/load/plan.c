@@ -87,7 +87,7 @@ int plan_image_end(struct planner *planner, struct plan_image *image, struct pla
         layer->size_bytes = layer->file->size_bytes;
     }
     for (size_t i = 0; i < plan->count; i++) {
-        if (strcmp(plan->items[i].manifest_digest, image->manifest_digest) == 0) {
+        if (string_equal(plan->items[i].manifest_digest, image->manifest_digest)) {
             plan_image_fini(image);
             *ret_image = &plan->items[i];
             return PLAN_ADDED;
@@ -110,7 +110,7 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
     struct error error = ERROR_INIT;
     char quoted[QUOTED_BYTES_MAX];
     char canonical[IMAGE_REFERENCE_BYTES_MAX];
-    if (strcmp(text, "<none>:<none>") == 0)
+    if (string_equal(text, "<none>:<none>"))
         return;
     if (image_reference_parse(text, &reference, &error) < 0) {
         warning_add(planner->warnings,

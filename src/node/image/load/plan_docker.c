@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/decompress.h"
 #include "format/manifest.h"
 #include "image/digest.h"
@@ -21,7 +22,7 @@ static int check_name(const struct bundle_file *file, struct error *error)
         return 0;
     memcpy(named + 7, base, 64);
     named[71] = '\0';
-    if (!image_digest_is_valid(named) || strcmp(named, file->digest) == 0)
+    if (!image_digest_is_valid(named) || string_equal(named, file->digest))
         return 0;
     return error_set(error, ERROR_CORRUPT, "digest mismatch: \"%s\" hashes to %s",
                      text_quote(file->name, quoted), file->digest);
@@ -155,7 +156,7 @@ int plan_docker_names(struct planner *planner, const struct bundle_file *list, s
     for (size_t i = 0; i < images.count; i++) {
         const struct bundle_file *config = bundle_find(planner->bundle, images.items[i].config);
         for (size_t j = 0; config != NULL && j < planner->plan.count; j++) {
-            if (strcmp(planner->plan.items[j].id, config->digest) != 0)
+            if (!string_equal(planner->plan.items[j].id, config->digest))
                 continue;
             for (size_t k = 0; k < images.items[i].tags.count; k++)
                 plan_name(planner, &planner->plan.items[j], images.items[i].tags.items[k]);

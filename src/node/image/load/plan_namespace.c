@@ -76,7 +76,7 @@ static int mark(struct bundle *bundle, struct plan_image *image, const char *nam
     if (config == NULL)
         return -1;
     int result = 0;
-    if (strcmp(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name) != 0) {
+    if (!string_equal(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name)) {
         json_object_set_new(config, IMAGE_NAMESPACE_MEMBER, json_string(namespace_name));
         result = replace_config(bundle, image, config, error) < 0
                      ? -1

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/manifest.h"
 #include "format/platform.h"
 #include "plan_internal.h"
@@ -20,7 +21,7 @@ static int find_blob(const struct planner *planner, const struct descriptor *des
         return error_set(error, ERROR_CORRUPT,
                          "the archive is truncated or incomplete: %s %s is missing", what,
                          descriptor->digest);
-    if (strcmp(file->digest, descriptor->digest) != 0)
+    if (!string_equal(file->digest, descriptor->digest))
         return error_set(error, ERROR_CORRUPT, "digest mismatch: %s %s hashes to %s", what,
                          descriptor->digest, file->digest);
     if (file->size_bytes != descriptor->size_bytes)

@@ -52,7 +52,7 @@ static int check_document(const struct buf *text, const char *digest, struct err
 {
     char found[IMAGE_DIGEST_BYTES_MAX];
     digest_of(buf_text(text), text->size_bytes, found);
-    if (strcmp(found, digest) == 0)
+    if (string_equal(found, digest))
         return 0;
     return error_set(error, ERROR_CORRUPT, "digest mismatch: expected %s, received %s", digest,
                      found);

@@ -168,7 +168,7 @@ static int check_digest(struct fetch *fetch, struct error *error)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     digest_take(fetch->digest, digest);
-    if (strcmp(digest, fetch->blob->digest) == 0)
+    if (string_equal(digest, fetch->blob->digest))
         return 0;
     return error_set(error, ERROR_CORRUPT, "digest mismatch: the downloaded data hashes to %s",
                      digest);
@@ -317,7 +317,7 @@ static void drop_damaged_blob(struct image_store *store, const struct descriptor
     const bool is_conclusive = size == 0 || errno == EIO || errno == EUCLEAN || errno == EBADMSG;
     digest_take(digest, found);
     digest_free(digest);
-    if (is_conclusive && strcmp(found, blob->digest) != 0)
+    if (is_conclusive && !string_equal(found, blob->digest))
         (void)unlinkat(store->blobs_fd, digest_hex(blob->digest), 0);
 }
 

@@ -46,7 +46,7 @@ static int read_config(const struct image_store *store, const struct index_image
         files_read(store->blobs_fd, digest_hex(entry->id), BUNDLE_JSON_BYTES_MAX, &text, error);
     if (result == 0) {
         digest_of(buf_text(&text), text.size_bytes, digest);
-        if (strcmp(digest, entry->id) != 0)
+        if (!string_equal(digest, entry->id))
             result =
                 error_set(error, ERROR_CORRUPT, "image configuration %s is damaged", entry->id);
     }
@@ -183,7 +183,7 @@ bool image_store_has(struct image_store *store, const struct image_reference *re
         for (size_t i = 0; i < image->blobs_count; i++)
             ret_known->disk_bytes += image->blobs[i].size_bytes;
         for (size_t i = 0; i < store->pins_count; i++)
-            ret_known->pins_count += strcmp(store->pins[i].image_id, image->id) == 0;
+            ret_known->pins_count += string_equal(store->pins[i].image_id, image->id);
         memcpy(ret_known->id, image->id, sizeof(image->id));
         memcpy(ret_known->manifest_digest, image->manifest_digest, sizeof(image->manifest_digest));
         memcpy(ret_known->index_digest, image->index_digest, sizeof(image->index_digest));
@@ -222,7 +222,7 @@ void image_store_list(struct image_store *store, struct image_list *ret_list)
         summary->is_prefetched = entry->is_prefetched;
         summary->loaded_wall_s = entry->loaded_wall_s;
         for (size_t i = 0; i < store->pins_count; i++)
-            summary->pins_count += strcmp(store->pins[i].image_id, entry->id) == 0;
+            summary->pins_count += string_equal(store->pins[i].image_id, entry->id);
     }
     pthread_mutex_unlock(&store->fast);
     if (list.count > 1)
@@ -244,7 +244,7 @@ void image_list_fini(struct image_list *list)
 static bool lists_object(const struct index_object *objects, size_t count, const char *digest)
 {
     for (size_t i = 0; i < count; i++)
-        if (strcmp(objects[i].digest, digest) == 0)
+        if (string_equal(objects[i].digest, digest))
             return true;
     return false;
 }

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/compare.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -110,7 +110,7 @@ static bool is_kept_layer(struct image_store *store, const char *name)
     pthread_mutex_lock(&store->fast);
     bool has_pins = store->pins_count > 0;
     pthread_mutex_unlock(&store->fast);
-    return strcmp(name, LAYER_EMPTY) == 0 || (has_pins && string_has_prefix(name, LOST_PREFIX));
+    return string_equal(name, LAYER_EMPTY) || (has_pins && string_has_prefix(name, LOST_PREFIX));
 }
 
 enum sweep { SWEEP_BLOBS, SWEEP_LAYERS, SWEEP_LAYERS_EVEN_IF_HELD };
@@ -133,7 +133,7 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
     const struct dirent *entry = NULL;
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
         const char *name = entry->d_name;
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || is_marked(&marked, name) ||
+        if (string_equal(name, ".") || string_equal(name, "..") || is_marked(&marked, name) ||
             (what != SWEEP_LAYERS_EVEN_IF_HELD && holds_has(&store->holds, name)) ||
             (layers && is_kept_layer(store, name)))
             continue;
@@ -197,7 +197,7 @@ int store_sweep_unsynced(struct image_store *store, struct error *error)
 static bool is_garbage(const struct index_image *image, const char *prefetched)
 {
     return prefetched != NULL
-               ? image->is_prefetched && strcmp(image->manifest_digest, prefetched) == 0
+               ? image->is_prefetched && string_equal(image->manifest_digest, prefetched)
                : image->references.count == 0;
 }
 

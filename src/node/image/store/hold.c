@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 
 #define CANCEL_MS 200
@@ -28,7 +29,7 @@ void holds_fini(struct holds *holds)
 static struct hold *find(struct holds *holds, const char *hex)
 {
     for (size_t i = 0; i < holds->count; i++)
-        if (strcmp(digest_hex(holds->items[i].digest), hex) == 0)
+        if (string_equal(digest_hex(holds->items[i].digest), hex))
             return &holds->items[i];
     return NULL;
 }

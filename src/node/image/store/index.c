@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "format/json.h"
 #include "image/namespace.h"
 #include "string_list.h"
@@ -215,7 +216,7 @@ void image_index_add(struct index *index, struct index_image *image)
     struct index_image *same = NULL;
     for (size_t i = 0; i < index->count; i++) {
         struct index_image *other = &index->items[i];
-        if (strcmp(other->manifest_digest, image->manifest_digest) == 0)
+        if (string_equal(other->manifest_digest, image->manifest_digest))
             same = other;
         else
             for (size_t j = 0; j < image->references.count; j++)
@@ -240,8 +241,8 @@ void image_index_add(struct index *index, struct index_image *image)
 
 static bool has_digest(const struct index_image *image, const char *digest)
 {
-    return strcmp(image->id, digest) == 0 || strcmp(image->manifest_digest, digest) == 0 ||
-           strcmp(image->index_digest, digest) == 0;
+    return string_equal(image->id, digest) || string_equal(image->manifest_digest, digest) ||
+           string_equal(image->index_digest, digest);
 }
 
 bool index_image_is_namespaced(const struct index_image *image)

@@ -10,6 +10,7 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "files.h"
 #include "store_internal.h"
 #include "string_list.h"
@@ -39,7 +40,7 @@ static size_t position_of(const struct image_store *store, const char *name, boo
 {
     size_t at;
     BISECT(at, store->pins_count, strcmp(store->pins[at].name, name) < 0);
-    *ret_found = at < store->pins_count && strcmp(store->pins[at].name, name) == 0;
+    *ret_found = at < store->pins_count && string_equal(store->pins[at].name, name);
     return at;
 }
 
@@ -72,7 +73,7 @@ static void forget(struct image_store *store, const char *name)
 bool store_is_pinned(const struct image_store *store, const char *image_id)
 {
     for (size_t i = 0; i < store->pins_count; i++)
-        if (strcmp(store->pins[i].image_id, image_id) == 0)
+        if (string_equal(store->pins[i].image_id, image_id))
             return true;
     return false;
 }
@@ -101,7 +102,7 @@ int store_read_pins(struct image_store *store, struct error *error)
     int result = 0;
     const struct dirent *entry = NULL;
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
             result = read_pin(store, entry->d_name, error);
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s/pins", store->root_path);
@@ -139,7 +140,7 @@ static int write_pin(struct image_store *store, const char *name, const char *im
 static bool has_image(const struct image_store *store, const char *image_id)
 {
     for (size_t i = 0; i < store->index.count; i++)
-        if (strcmp(store->index.items[i].id, image_id) == 0)
+        if (string_equal(store->index.items[i].id, image_id))
             return true;
     return false;
 }
@@ -166,7 +167,7 @@ int image_store_pin(struct image_store *store, const char *name, const char *ima
     pthread_mutex_lock(&store->fast);
     bool found = false;
     size_t position = position_of(store, name, &found);
-    if (found && strcmp(store->pins[position].image_id, image_id) == 0)
+    if (found && string_equal(store->pins[position].image_id, image_id))
         result = 0; /* Already pinned, as after an agent restart. */
     else if (!has_image(store, image_id))
         result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
@@ -201,7 +202,7 @@ void image_store_unpin_prefix(struct image_store *store, const char *prefix)
     bool found = false;
     pthread_mutex_lock(&store->fast);
     size_t at = position_of(store, prefix, &found);
-    while (at < store->pins_count && strncmp(store->pins[at].name, prefix, strlen(prefix)) == 0) {
+    while (at < store->pins_count && string_has_prefix(store->pins[at].name, prefix)) {
         if (unlinkat(store->pins_fd, store->pins[at].name, 0) == 0 || errno == ENOENT)
             forget(store, store->pins[at].name);
         else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "store_internal.h"
 
 /* A blob or layer, and whether an image that was not prefetched needs it. */
@@ -77,7 +78,7 @@ int image_store_adopt_prefetched(struct image_store *store, const char *manifest
     /* No `fast` lock is needed, because the index changes only while `slow` is held. */
     image_index_copy(&store->index, &index);
     for (size_t i = 0; i < index.count; i++)
-        if (strcmp(index.items[i].manifest_digest, manifest_digest) == 0)
+        if (string_equal(index.items[i].manifest_digest, manifest_digest))
             index.items[i].is_prefetched = false;
     int result = store_replace_index(store, &index, NULL, error);
     pthread_mutex_unlock(&store->slow);

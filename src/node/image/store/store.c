@@ -13,6 +13,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/json.h"
@@ -261,7 +262,7 @@ bool store_is_indexed(const struct image_store *store, const char *diff_id)
 {
     for (size_t i = 0; i < store->index.count; i++)
         for (size_t j = 0; j < store->index.items[i].layers_count; j++)
-            if (strcmp(store->index.items[i].layers[j].digest, diff_id) == 0)
+            if (string_equal(store->index.items[i].layers[j].digest, diff_id))
                 return true;
     return false;
 }

@@ -68,7 +68,7 @@ int unpacked_finish(int layer_fd, const struct layer_info *info, const atomic_bo
 
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error)
 {
-    if (strcmp(wanted, found) == 0)
+    if (string_equal(wanted, found))
         return 0;
     return error_set(
         error, ERROR_CORRUPT,

@@ -167,5 +167,5 @@ bool image_blob_is_tree(struct image_store *store, const char *digest)
     char name[sizeof(IMAGE_TREE_DIRECTORY)] = "";
     fd_auto_t fd = -1;
     return image_store_blob(store, digest, &fd) != IMAGE_BLOB_NONE &&
-           fd_read_full(fd, name, sizeof(name) - 1) > 0 && strcmp(name, IMAGE_TREE_DIRECTORY) == 0;
+           fd_read_full(fd, name, sizeof(name) - 1) > 0 && string_equal(name, IMAGE_TREE_DIRECTORY);
 }

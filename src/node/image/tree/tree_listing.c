@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "image/digest.h"
 #include "tree_internal.h"

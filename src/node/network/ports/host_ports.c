@@ -82,7 +82,7 @@ static void put_hairpin(struct nft *nft, uint32_t ip, bool add)
 static bool is_same_port(const struct port_owner *a, const struct port_owner *b)
 {
     return a->protocol == b->protocol && a->port == b->port && a->ip == b->ip &&
-           strcmp(a->namespace_name, b->namespace_name) == 0;
+           string_equal(a->namespace_name, b->namespace_name);
 }
 
 bool podnet_publishes_loopback(const struct podnet *podnet, uint32_t ip)

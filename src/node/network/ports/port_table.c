@@ -7,6 +7,7 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define EPHEMERAL_PORT_MIN 32768
 
@@ -26,7 +27,7 @@ static bool owner_covers(const struct port_owner *owner, uint32_t ip)
 static bool are_rivals(const struct port_owner *a, const struct port_owner *b)
 {
     return a->protocol == b->protocol && (owner_covers(a, b->ip) || owner_covers(b, a->ip)) &&
-           strcmp(a->namespace_name, b->namespace_name) != 0;
+           !string_equal(a->namespace_name, b->namespace_name);
 }
 
 static bool outranks(const struct port_owner *wanted, const struct port_owner *owner)
@@ -39,7 +40,7 @@ static bool outranks(const struct port_owner *wanted, const struct port_owner *o
 static bool is_same_owner(const struct port_owner *a, const struct port_owner *b)
 {
     return a->kind == b->kind && a->protocol == b->protocol && a->ip == b->ip &&
-           strcmp(a->namespace_name, b->namespace_name) == 0;
+           string_equal(a->namespace_name, b->namespace_name);
 }
 
 const char *port_table_obstacle(const struct port_table *table, const struct port_owner *wanted)
@@ -82,7 +83,7 @@ static void limit_idle_ports(struct port_table *table, const char *namespace_nam
     for (size_t i = 0; i < table->count; i++) {
         const struct port_owner *owner = &table->owners[i];
         if (!owner->is_active && owner->kind == PORT_SERVICE &&
-            strcmp(owner->namespace_name, namespace_name) == 0 &&
+            string_equal(owner->namespace_name, namespace_name) &&
             (count++ == 0 || owner->used_ms < table->owners[oldest].used_ms))
             oldest = i;
     }
@@ -167,7 +168,7 @@ static bool keeps_port(const struct port_owner *owner, const struct podnet_decla
     if (now_ms - owner->used_ms < (owner->kind == PORT_POD ? PORT_POD_KEPT_MS : PORT_KEPT_MS))
         return true;
     return owner->kind == PORT_POD &&
-           (declared == NULL || strcmp(declared->namespace_name, owner->namespace_name) != 0 ||
+           (declared == NULL || !string_equal(declared->namespace_name, owner->namespace_name) ||
             (declared->ports[owner->port / 8] >> owner->port % 8 & 1) != 0);
 }
 
@@ -201,7 +202,7 @@ size_t port_table_count_of(const struct port_table *table, const char *namespace
     size_t count = 0;
     for (size_t i = 0; i < table->count; i++)
         count += table->owners[i].kind == PORT_POD &&
-                 strcmp(table->owners[i].namespace_name, namespace_name) == 0;
+                 string_equal(table->owners[i].namespace_name, namespace_name);
     return count;
 }
 

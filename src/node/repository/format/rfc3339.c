@@ -51,7 +51,7 @@ bool rfc3339_parse(struct bytes text, struct timespec *ret_time)
         for (long unit = 100000000; is_digit(*++at); unit /= 10)
             nanoseconds += (*at - '0') * unit;
     bool has_offset = (*at == '+' || *at == '-') && match(at + 1, "00:00", offset) && at[6] == '\0';
-    if (!has_offset && strcmp(at, "Z") != 0)
+    if (!has_offset && !string_equal(at, "Z"))
         return false;
     struct tm utc = {.tm_year = date[0] - 1900,
                      .tm_mon = date[1] - 1,

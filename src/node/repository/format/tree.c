@@ -7,6 +7,7 @@
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "format/json_scan.h"
 #include "format/rfc3339.h"
@@ -232,8 +233,8 @@ size_t tree_blob_find(const struct tree_blob *tree, const char *name)
 {
     size_t at;
     BISECT(at, tree->count, strcmp(name_of(tree, &tree->slots[at]), name) < 0);
-    return at < tree->count && strcmp(name_of(tree, &tree->slots[at]), name) == 0 ? at
-                                                                                  : tree->count;
+    return at < tree->count && string_equal(name_of(tree, &tree->slots[at]), name) ? at
+                                                                                   : tree->count;
 }
 
 /* Reads what `append_raw_string` wrote. The result is not empty and has no NUL. */

@@ -6,7 +6,6 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "open.h"
@@ -170,7 +169,7 @@ static int list_one(const struct directory *directory, const char *prefix,
             result = error_set_errno(error, errno, "cannot list %s", listing->path);
         if (entry == NULL)
             break;
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
             result = visit_entry(fd, prefix, entry->d_name, listing, error);
     }
     closedir(dir);

@@ -229,7 +229,7 @@ static int set_location(struct s3 *s3, const struct storage_s3_options *options,
     const char *prefix = options->prefix != NULL ? options->prefix : "";
     if (http_url_parse(options->endpoint != NULL ? options->endpoint : "", &s3->url, error) < 0)
         return error_prefix(error, "invalid S3 endpoint");
-    if (strcmp(s3->url.target, "/") != 0)
+    if (!string_equal(s3->url.target, "/"))
         return error_set(error, ERROR_INVALID, "the S3 endpoint must not have a path");
     if (bucket[0] == '\0' || strchr(bucket, '/') != NULL || storage_check_path(bucket, error) < 0 ||
         strlen(bucket) > BUCKET_BYTES_MAX)

@@ -37,7 +37,7 @@ static void add_header(struct signed_headers *headers, const char *name, const c
 {
     buf_printf(&headers->canonical, "%s:%s\n", name, value);
     buf_printf(&headers->names, "%s%s", headers->names.size_bytes > 0 ? ";" : "", name);
-    if (strcmp(name, "host") != 0) /* The HTTP client sends it. */
+    if (!string_equal(name, "host")) /* The HTTP client sends it. */
         buf_printf(headers->lines, "%s: %s\r\n", name, value);
 }
 

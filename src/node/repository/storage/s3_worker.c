@@ -1,7 +1,7 @@
 #include "storage/s3_worker.h"
 
-#include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "http/client.h"
 #include "repository/s3.h"
 
@@ -38,7 +38,7 @@ static enum error_code classify(int status, const char *code)
         string_in_list(code, transient))
         return ERROR_UNAVAILABLE;
     /* Any other 404 comes from a missing bucket or a wrong endpoint. */
-    if (status == 404 && strcmp(code, "NoSuchKey") == 0)
+    if (status == 404 && string_equal(code, "NoSuchKey"))
         return ERROR_NOT_FOUND;
     if (status == 401 || status == 403)
         return ERROR_DENIED;

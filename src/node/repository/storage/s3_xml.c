@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "base/text.h"

@@ -11,7 +11,7 @@
 static bool has_controller(const struct groups *groups, const char *controller)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
-        if (strcmp(groups->hierarchies[i].controller, controller) == 0)
+        if (string_equal(groups->hierarchies[i].controller, controller))
             return true;
     return false;
 }

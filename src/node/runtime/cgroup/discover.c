@@ -7,7 +7,6 @@
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "groups_internal.h"
 
@@ -19,7 +18,7 @@ static const char *const controllers_used[] = {"cpu",  "cpuacct", "cpuset",  "me
 static bool is_listed(const struct groups *groups, const char *mount)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
-        if (strcmp(groups->hierarchies[i].mount, mount) == 0)
+        if (string_equal(groups->hierarchies[i].mount, mount))
             return true;
     return false;
 }
@@ -44,11 +43,11 @@ static void find_unlisted(struct groups *groups)
     if (mounts == NULL)
         return;
     while (getmntent_r(mounts, &entry, buffer, (int)sizeof(buffer)) != NULL) {
-        bool v2 = strcmp(entry.mnt_type, "cgroup2") == 0;
+        bool v2 = string_equal(entry.mnt_type, "cgroup2");
         if (v2 && groups->unified[0] == 0) {
             TEXT_COPY(groups->unified, entry.mnt_dir);
             add_unmanaged(groups, &entry, true);
-        } else if (strcmp(entry.mnt_type, "cgroup") == 0 && hasmntopt(&entry, "name") != NULL) {
+        } else if (string_equal(entry.mnt_type, "cgroup") && hasmntopt(&entry, "name") != NULL) {
             add_unmanaged(groups, &entry, false);
         }
     }
@@ -60,8 +59,8 @@ static void add_hierarchy(struct groups *groups, const struct cgroup_mount_point
     struct statfs status;
     /* Skip unneeded v2 controllers, because each enabled one adds overhead to every ancestor. */
     bool v2 = statfs(info->path, &status) == 0 && status.f_type == CGROUP2_SUPER_MAGIC;
-    bool needed = strcmp(info->name, "cpu") == 0 || strcmp(info->name, "memory") == 0 ||
-                  strcmp(info->name, "pids") == 0;
+    bool needed = string_equal(info->name, "cpu") || string_equal(info->name, "memory") ||
+                  string_equal(info->name, "pids");
     if (groups->hierarchies_count == GROUPS_HIERARCHIES_MAX || (v2 && !needed))
         return;
     struct group_hierarchy *hierarchy = &groups->hierarchies[groups->hierarchies_count++];

@@ -49,8 +49,8 @@ static bool is_thread_busy(long thread)
     TEXT_FORMAT(path, "/proc/%ld/stat", thread);
     const char *name_end =
         file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strrchr(text, ')') : NULL;
-    return name_end != NULL && (strncmp(name_end, ") R", 3) == 0 ||
-                                (strncmp(name_end, ") D", 3) == 0 && !is_in_vfork(thread)));
+    return name_end != NULL && (string_has_prefix(name_end, ") R") ||
+                                (string_has_prefix(name_end, ") D") && !is_in_vfork(thread)));
 }
 
 struct thread_search {
@@ -75,7 +75,7 @@ bool freezer_is_frozen(const char *path)
 {
     char file[FILE_PATH_BYTES], text[256];
     if (file_read_string(AT_FDCWD, file_of(path, "freezer.state", file), text, sizeof(text)) > 0)
-        return strcmp(text, "FROZEN\n") == 0;
+        return string_equal(text, "FROZEN\n");
     if (file_read_string(AT_FDCWD, file_of(path, "cgroup.events", file), text, sizeof(text)) <= 0 ||
         strstr(text, "frozen 1") == NULL)
         return false;

@@ -82,7 +82,7 @@ static int write_lines(const struct group_hierarchy *hierarchy, const char *name
 {
     for (size_t i = 0; i < values_count; i++) {
         if (!has_several_lines(&values[i]) ||
-            strcmp(values[i].controller, hierarchy->controller) != 0)
+            !string_equal(values[i].controller, hierarchy->controller))
             continue;
         struct limit_value value = values[i];
         char path[PATH_MAX], *rest;
@@ -111,7 +111,7 @@ int groups_create(const struct groups *groups, const char *name, enum groups_sco
             code = ECGFAIL;
         for (size_t j = 0; code == 0 && j < values_count; j++)
             if (!has_several_lines(&values[j]) &&
-                strcmp(values[j].controller, hierarchy->controller) == 0)
+                string_equal(values[j].controller, hierarchy->controller))
                 code = cgroup_add_value_string(controller, values[j].file, values[j].text);
     }
     if (code == 0 && is_managed)
@@ -265,7 +265,7 @@ static int limit_pods(const struct groups *groups, const char *controller, const
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         char path[GROUPS_NAME_BYTES_MAX + 600];
         char text[32];
-        if (strcmp(hierarchy->controller, controller) != 0)
+        if (!string_equal(hierarchy->controller, controller))
             continue;
         TEXT_FORMAT(path, "%s/%s/%s", hierarchy->mount, groups->pods,
                     hierarchy->v2 ? v2_file : v1_file);
@@ -301,7 +301,7 @@ int groups_open(struct groups *groups, struct error *error)
         return -1;
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
         if (!groups->hierarchies[i].v2 &&
-            strcmp(groups->hierarchies[i].controller, "cpuset") == 0 &&
+            string_equal(groups->hierarchies[i].controller, "cpuset") &&
             groups_fill_cpuset(groups->hierarchies[i].mount, groups->parent, error) < 0)
             return -1;
     groups_shim_name(groups, name);
@@ -340,7 +340,7 @@ bool groups_directory(const struct groups *groups, const char *controller, const
     char name[GROUPS_NAME_BYTES_MAX];
     groups_name(groups, pod_id, leaf, name);
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
-        if (strcmp(groups->hierarchies[i].controller, controller) == 0) {
+        if (string_equal(groups->hierarchies[i].controller, controller)) {
             snprintf(path, size_bytes, "%s/%s", groups->hierarchies[i].mount, name);
             *ret_v2 = groups->hierarchies[i].v2;
             return true;
@@ -373,12 +373,12 @@ static void collect_paths(const struct groups *groups, struct arena *arena, cons
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         TEXT_FORMAT(path, "%s/%s", hierarchy->mount, name);
         /* Only some containers have a hugetlb cgroup (huge_pages.c). */
-        const bool is_optional = strcmp(hierarchy->controller, "hugetlb") == 0;
+        const bool is_optional = string_equal(hierarchy->controller, "hugetlb");
         bool seen = hierarchy->v2 ||
                     !(in_scope(hierarchy, scope) || (is_optional && access(path, F_OK) == 0));
         /* Co-mounted controllers share one directory. */
         for (unsigned j = 0; !seen && j < i; j++)
-            seen = strcmp(groups->hierarchies[j].mount, hierarchy->mount) == 0 &&
+            seen = string_equal(groups->hierarchies[j].mount, hierarchy->mount) &&
                    in_scope(&groups->hierarchies[j], scope);
         if (!seen)
             paths[count++] = arena_text(arena, path);
@@ -409,7 +409,7 @@ static const char *exec_hierarchy(const struct groups *groups)
         return groups->unified;
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         for (unsigned j = 0; j < groups->hierarchies_count; j++)
-            if (strcmp(groups->hierarchies[j].controller, names[i]) == 0)
+            if (string_equal(groups->hierarchies[j].controller, names[i]))
                 return groups->hierarchies[j].mount;
     return NULL;
 }
@@ -462,17 +462,17 @@ size_t groups_mounts(const struct groups *groups, struct arena *arena,
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         /* Mount only the controllers that programs read to size their heaps and thread pools. */
-        bool wanted = strcmp(hierarchy->controller, "memory") == 0 ||
-                      strcmp(hierarchy->controller, "cpu") == 0 ||
-                      strcmp(hierarchy->controller, "cpuset") == 0 ||
-                      strcmp(hierarchy->controller, "cpuacct") == 0;
+        bool wanted = string_equal(hierarchy->controller, "memory") ||
+                      string_equal(hierarchy->controller, "cpu") ||
+                      string_equal(hierarchy->controller, "cpuset") ||
+                      string_equal(hierarchy->controller, "cpuacct");
         if (hierarchy->v2 || !wanted)
             continue;
         const char *slash = strrchr(hierarchy->mount, '/');
         const char *base = slash ? slash + 1 : hierarchy->mount;
         bool seen = false;
         for (size_t j = 0; j < count; j++)
-            seen = seen || strcmp(mounts[j].name, base) == 0;
+            seen = seen || string_equal(mounts[j].name, base);
         if (seen)
             continue;
         /* The mount's last component names its controllers on every distribution ("cpu,cpuacct").

@@ -27,7 +27,7 @@ static int move_to_cgroup(const struct group_hierarchy *hierarchy, const char *n
     buf_printf(&path, "%s/%s", hierarchy->mount, name);
     if (fs_create_dirs(buf_text(&path), 0755) < 0)
         return error_set_errno(error, errno, "cannot create the cgroup %s", buf_text(&path));
-    if (strcmp(hierarchy->controller, "cpuset") == 0 &&
+    if (string_equal(hierarchy->controller, "cpuset") &&
         groups_fill_cpuset(hierarchy->mount, name, error) < 0)
         return -1;
     buf_append_text(&path, "/cgroup.procs");
@@ -54,7 +54,7 @@ static int mount_as_root(const struct groups *groups, unsigned index, struct err
     char path[GROUPS_PATH_BYTES];
     const char *point = groups->hierarchies[index].mount;
     for (unsigned i = 0; i < index; i++)
-        if (strcmp(groups->hierarchies[i].mount, point) == 0)
+        if (string_equal(groups->hierarchies[i].mount, point))
             return 0;
     TEXT_FORMAT(path, "%s/%s", point, groups->parent);
     fd_auto_t tree_fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);

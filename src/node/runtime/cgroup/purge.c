@@ -29,7 +29,7 @@ static void signal_container(void *user, const char *leaf)
     struct purge *purge = user;
     char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];
     /* Do not signal the pause process. Its exit would kill the containers in its PID namespace. */
-    if (strcmp(leaf, "_pause") == 0)
+    if (string_equal(leaf, "_pause"))
         return;
     groups_name(&purge->groups, purge->pod_id, leaf, name);
     TEXT_FORMAT(path, "%s/%s", groups_any_mount(&purge->groups), name);

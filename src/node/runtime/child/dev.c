@@ -71,7 +71,7 @@ static int mount_dev(int root_fd, unsigned long flags, struct step_failure *fail
 static bool has_device_at(const struct runtime_container *container, const char *path)
 {
     for (size_t i = 0; i < container->devices_count; i++)
-        if (strcmp(container->devices[i].path, path) == 0)
+        if (string_equal(container->devices[i].path, path))
             return true;
     return false;
 }
@@ -189,8 +189,8 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
     struct dirent *entry;
     while (result == 0 && (entry = readdir(dir)) != NULL) {
         struct stat status;
-        if (entry->d_name[0] == '.' || strcmp(entry->d_name, "pts") == 0 ||
-            strcmp(entry->d_name, "shm") == 0 || strcmp(entry->d_name, "mqueue") == 0 ||
+        if (entry->d_name[0] == '.' || string_equal(entry->d_name, "pts") ||
+            string_equal(entry->d_name, "shm") || string_equal(entry->d_name, "mqueue") ||
             fstatat(dirfd(dir), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
         if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)) {

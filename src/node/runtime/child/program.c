@@ -32,7 +32,7 @@ char *program_variable(const char *name, const char *value)
 static const char *value_of(const struct runtime_container *container, const char *name)
 {
     for (size_t i = container->env_count; i > 0; i--)
-        if (strcmp(container->env[i - 1].name, name) == 0)
+        if (string_equal(container->env[i - 1].name, name))
             return container->env[i - 1].value;
     return NULL;
 }
@@ -57,7 +57,7 @@ static bool *find_shadowed(const struct runtime_container *container)
         sorted[i] = &container->env[i];
     qsort(sorted, count, sizeof(*sorted), compare_variables);
     for (size_t i = 0; i + 1 < count; i++)
-        shadowed[sorted[i] - container->env] = strcmp(sorted[i]->name, sorted[i + 1]->name) == 0;
+        shadowed[sorted[i] - container->env] = string_equal(sorted[i]->name, sorted[i + 1]->name);
     mem_free(sorted);
     return shadowed;
 }
@@ -71,7 +71,7 @@ static char **build_environment(const struct runtime_container *container, const
     bool has_home = own_home != NULL && own_home[0] != '\0'; /* runc replaces an empty HOME. */
     size_t count = 0;
     for (size_t i = 0; i < container->env_count; i++)
-        if (!shadowed[i] && (has_home || strcmp(container->env[i].name, "HOME") != 0))
+        if (!shadowed[i] && (has_home || !string_equal(container->env[i].name, "HOME")))
             environment[count++] =
                 program_variable(container->env[i].name, container->env[i].value);
     mem_free(shadowed);

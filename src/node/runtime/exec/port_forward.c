@@ -8,6 +8,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "common/netns.h"
 #include "runtime_internal.h"
 #include "tcp/stream.h"
@@ -90,7 +91,7 @@ static bool is_below_limits(const struct runtime *runtime, const char *namespace
     const struct runtime_dial *dial = NULL;
     struct share_usage share = {0};
     LIST_FOREACH (dial, &runtime->dials, in_runtime)
-        share_count(&share, strcmp(dial->namespace_name, namespace_name) == 0);
+        share_count(&share, string_equal(dial->namespace_name, namespace_name));
     return share_allows(SHARED_FORWARDED_CONNECTIONS, share, 1);
 }
 

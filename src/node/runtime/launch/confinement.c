@@ -12,6 +12,7 @@
 #include <sys/mount.h>
 #include <sys/wait.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
 #include "shim/protocol.h"
@@ -95,7 +96,7 @@ static int prepare_app_armor(const char *name, struct error *error)
                          "Cannot enforce AppArmor: AppArmor is not enabled on the host");
     if (is_profile_loaded(name))
         return 0;
-    return strcmp(name, RUNTIME_APP_ARMOR_DEFAULT) == 0
+    return string_equal(name, RUNTIME_APP_ARMOR_DEFAULT)
                ? load_default_profile(error)
                : error_set(error, ERROR_UNSUPPORTED,
                            "the AppArmor profile \"%.200s\" is not loaded on the node; load it "

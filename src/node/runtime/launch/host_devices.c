@@ -33,7 +33,7 @@ static int add_host_device(struct device_search *search, const struct runtime_fi
 {
     search->found_count++;
     for (size_t i = 0; i < search->count; i++)
-        if (strcmp(search->devices[i].path, file->target) == 0)
+        if (string_equal(search->devices[i].path, file->target))
             return 0;
     if (search->count == RUNTIME_DEVICES_MAX)
         return error_set(error, ERROR_LIMIT, "a container can have at most %d devices",

@@ -52,7 +52,8 @@ static bool is_shared(const struct runtime_pod *spec, const char *volume)
     for (size_t i = 0; i < spec->containers_count; i++)
         for (size_t j = 0; j < spec->containers[i].mounts_count; j++) {
             const struct runtime_mount *mount = &spec->containers[i].mounts[j];
-            if (mount->propagation == RUNTIME_PROPAGATION_POD && strcmp(mount->volume, volume) == 0)
+            if (mount->propagation == RUNTIME_PROPAGATION_POD &&
+                string_equal(mount->volume, volume))
                 return true;
         }
     return false;
@@ -112,7 +113,7 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
 static bool is_target(const struct runtime_container *container, const char *path)
 {
     for (size_t i = 0; i < container->mounts_count; i++)
-        if (strcmp(container->mounts[i].target, path) == 0)
+        if (string_equal(container->mounts[i].target, path))
             return true;
     return false;
 }
@@ -150,7 +151,7 @@ static void set_source(const struct managed_pod *pod, struct arena *arena, const
     bind->source = "/";
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
-        if (strcmp(volume->name, name) != 0)
+        if (!string_equal(volume->name, name))
             continue;
         bind->source = source_of(pod, arena, volume);
         bind->recursive =
@@ -267,7 +268,7 @@ void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena
 void launch_add_term(struct arena *arena, struct runtime_container *container)
 {
     for (size_t i = 0; i < container->env_count; i++)
-        if (strcmp(container->env[i].name, "TERM") == 0)
+        if (string_equal(container->env[i].name, "TERM"))
             return;
     struct runtime_env *env = ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count + 1);
     if (container->env_count > 0)

@@ -54,7 +54,7 @@ static int read_spec(struct runtime *runtime, const char *pod_id, struct managed
         decrypt_spec(runtime, pod_id, &bytes);
     if (result == 0)
         result = pod_spec_decode(&bytes, &arena, &spec, error);
-    if (result == 0 && strcmp(spec.id, pod_id) != 0)
+    if (result == 0 && !string_equal(spec.id, pod_id))
         result = error_set(error, ERROR_CORRUPT,
                            "the stored pod spec belongs to a different pod, %s", spec.id);
     if (result == 0 && (*ret_pod = managed_pod_new(runtime, &spec)) == NULL)
@@ -187,7 +187,7 @@ static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from
         const struct shim_container_entry *entry = NULL;
         for (size_t j = 0; j < from->containers_count; j++) {
             const char *name = from->containers[j].name;
-            if (name != NULL && strcmp(name, pod->spec.containers[i].name) == 0)
+            if (name != NULL && string_equal(name, pod->spec.containers[i].name))
                 entry = &from->containers[j];
         }
         adopt_container(&pod->containers[i], entry);
@@ -246,7 +246,7 @@ static void report_adoption(struct managed_pod *pod, bool lost)
 static const struct shim_pod_entry *find_listed(const struct shim_message *list, const char *pod_id)
 {
     for (size_t i = 0; i < list->pods_count; i++)
-        if (list->pods[i].pod_id != NULL && strcmp(list->pods[i].pod_id, pod_id) == 0)
+        if (list->pods[i].pod_id != NULL && string_equal(list->pods[i].pod_id, pod_id))
             return &list->pods[i];
     return NULL;
 }

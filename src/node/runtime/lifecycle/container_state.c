@@ -96,7 +96,7 @@ static bool may_launch(struct managed_container *container)
         return true;
     if (container->stage == CONTAINER_FINISH)
         job_save_record(container->pod, container);
-    if (container->stage != CONTAINER_BACKOFF || strcmp(container->message, error.message) != 0)
+    if (container->stage != CONTAINER_BACKOFF || !string_equal(container->message, error.message))
         managed_pod_mark_dirty(container->pod);
     wait_and_retry(container, "ContainerCreating", error.message, CALLER_POLL_MS);
     return false;

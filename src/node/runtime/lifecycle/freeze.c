@@ -39,7 +39,7 @@ bool runtime_pod_writes_to(const struct runtime_pod *pod, const char *host_path)
 {
     for (size_t v = 0; v < pod->volumes_count; v++) {
         const struct runtime_volume *volume = &pod->volumes[v];
-        if (volume->host_path != NULL && strcmp(volume->host_path, host_path) == 0 &&
+        if (volume->host_path != NULL && string_equal(volume->host_path, host_path) &&
             runtime_pod_writes_volume(pod, volume))
             return true;
     }
@@ -51,7 +51,7 @@ bool runtime_pod_writes_volume(const struct runtime_pod *pod, const struct runti
     for (size_t i = 0; i < pod->containers_count; i++)
         for (size_t k = 0; k < pod->containers[i].mounts_count; k++) {
             const struct runtime_mount *mount = &pod->containers[i].mounts[k];
-            if (!mount->read_only && strcmp(mount->volume, volume->name) == 0)
+            if (!mount->read_only && string_equal(mount->volume, volume->name))
                 return true;
         }
     return false;

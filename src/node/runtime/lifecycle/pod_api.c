@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/text.h"
 #include "lifecycle/retired.h"
 #include "os/clock.h"
 #include "runtime_internal.h"
@@ -104,7 +105,7 @@ int choose_container(const struct managed_pod *pod, const char *name, size_t *re
     buf_auto_t names = BUF_INIT;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         const struct runtime_container *container = &pod->spec.containers[i];
-        if (name != NULL && strcmp(container->name, name) == 0) {
+        if (name != NULL && string_equal(container->name, name)) {
             *ret_index = i;
             return 0;
         }

@@ -171,7 +171,7 @@ static void replace_process(struct runtime_container *spec, const struct runtime
     for (size_t i = 0; i < spec->env_count; i++) {
         const char *value = spec->env[i].value;
         for (size_t j = 0; j < resize->env_count; j++)
-            if (strcmp(resize->env[j].name, spec->env[i].name) == 0)
+            if (string_equal(resize->env[j].name, spec->env[i].name))
                 value = resize->env[j].value;
         env[i] =
             (struct runtime_env){arena_text(arena, spec->env[i].name), arena_text(arena, value)};

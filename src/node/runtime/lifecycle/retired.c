@@ -43,7 +43,7 @@ static struct retired_pod *retired_from(const struct runtime *runtime, const cha
 static struct retired_pod *retired_find(const struct runtime *runtime, const char *id)
 {
     struct retired_pod *pod = id != NULL ? retired_from(runtime, id) : NULL;
-    return pod != NULL && strcmp(pod->id, id) == 0 ? pod : NULL;
+    return pod != NULL && string_equal(pod->id, id) ? pod : NULL;
 }
 
 static void retired_add(struct runtime *runtime, const char *id, const char *namespace_name)
@@ -73,7 +73,7 @@ const char *retired_next(const struct runtime *runtime, const char *namespace_na
     for (struct retired_pod *pod = retired_from(runtime, after); pod != NULL;
          pod = RB_NEXT(retired_tree, NULL, pod))
         if (pod->state != RETIRED_REMOVING && strcmp(pod->id, after) > 0 &&
-            strcmp(pod->namespace_name, namespace_name) == 0)
+            string_equal(pod->namespace_name, namespace_name))
             return pod->id;
     return NULL;
 }

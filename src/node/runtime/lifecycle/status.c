@@ -1,7 +1,6 @@
 /* Builds pod status snapshots and reports changes, at most once per event loop iteration. */
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "lifecycle/retired.h"
 #include "policy/pod_phase.h"

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "lifecycle/retired.h"
 #include "os/clock.h"
 #include "os/space.h"
@@ -58,7 +59,7 @@ static struct share *find_share(const struct log_history *history, const char *n
 {
     struct share *share = NULL;
     LIST_FOREACH (share, &history->shares, link)
-        if (strcmp(TAILQ_FIRST(&share->archives)->source.namespace_name, namespace_name) == 0)
+        if (string_equal(TAILQ_FIRST(&share->archives)->source.namespace_name, namespace_name))
             break;
     return share;
 }
@@ -118,7 +119,7 @@ const struct log_archive *log_history_find(const struct runtime *runtime,
     struct log_archive *archive = NULL;
     if (share != NULL)
         TAILQ_FOREACH_REVERSE(archive, &share->archives, log_archives, link)
-    if (strcmp(archive->source.archive, id) == 0)
+    if (string_equal(archive->source.archive, id))
         break;
     return archive;
 }
@@ -321,7 +322,7 @@ static bool each_pod(struct runtime *runtime, const char *namespace_name, log_so
     struct log_source source;
     RB_FOREACH (pod, pod_tree, &runtime->pods) {
         if (pod->gone || pod->spec.namespace_name == NULL ||
-            strcmp(pod->spec.namespace_name, namespace_name) != 0)
+            !string_equal(pod->spec.namespace_name, namespace_name))
             continue;
         log_source_of_pod(pod, &names, &source);
         if (!visit(context, &source))

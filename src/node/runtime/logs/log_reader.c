@@ -190,7 +190,7 @@ static bool find_attempts(const char *directory, uint32_t *ret_oldest, uint32_t 
     while (dir != NULL && (found = readdir(dir)) != NULL) {
         char *end = NULL;
         unsigned long attempt = strtoul(found->d_name, &end, 10);
-        if (strcmp(end, ".log") != 0 || attempt > UINT32_MAX)
+        if (!string_equal(end, ".log") || attempt > UINT32_MAX)
             continue;
         if (attempt < *ret_oldest)
             *ret_oldest = (uint32_t)attempt;
@@ -209,7 +209,7 @@ static int open_archived(struct runtime_log *log, const struct log_archive *arch
     const char *name = container != NULL ? container : archive->source.containers;
     int name_chars = (int)strcspn(name, " /.");
     uint32_t oldest = 0;
-    if (container == NULL && strcmp(name + name_chars, " ") != 0)
+    if (container == NULL && !string_equal(name + name_chars, " "))
         return error_set(error, ERROR_INVALID,
                          "deleted pod %s had several containers; specify a container name", pod);
     TEXT_FORMAT(log->directory, "%s/%.*s", archive->path, name_chars, name);
@@ -426,7 +426,7 @@ static void notify_readers(struct managed_pod *pod, bool gone)
     struct runtime_log *next;
     LIST_FOREACH_SAFE(log, &pod->runtime->logs, in_runtime, next)
     {
-        if (strcmp(log->pod_id, pod->spec.id) != 0)
+        if (!string_equal(log->pod_id, pod->spec.id))
             continue;
         log->pod_gone = log->pod_gone || gone;
         if (log->options.follow && log->on_more != NULL)
@@ -443,7 +443,7 @@ void logs_pod_gone(struct managed_pod *pod)
 {
     struct runtime_log *log;
     LIST_FOREACH (log, &pod->runtime->logs, in_runtime) {
-        if (log->pod_gone || strcmp(log->pod_id, pod->spec.id) != 0)
+        if (log->pod_gone || !string_equal(log->pod_id, pod->spec.id))
             continue;
         log->pod_gone = true;
         log->last_attempt = pod->record.containers[log->container].attempt;

@@ -91,7 +91,7 @@ static struct traffic read_pod_traffic(const struct managed_pod *pod)
         return traffic;
     for (const char *at = strchr(text, ':'); at != NULL; at = strchr(at + 1, ':')) {
         unsigned long long received = 0, sent = 0;
-        bool is_loopback = at - text >= 2 && strncmp(at - 2, "lo", 2) == 0;
+        bool is_loopback = at - text >= 2 && string_has_prefix(at - 2, "lo");
         if (!is_loopback &&
             sscanf(at + 1, "%llu %*u %*u %*u %*u %*u %*u %*u %llu", &received, &sent) == 2) {
             traffic.received_bytes += received;
@@ -315,8 +315,8 @@ size_t runtime_usage_history(const struct runtime *runtime, const char *namespac
     if (name == NULL)
         return history_copy(&runtime->history, since_s, ret_points);
     RB_FOREACH (pod, pod_tree, &pods)
-        if (strcmp(pod->spec.name, name) == 0 && pod->spec.namespace_name != NULL &&
-            strcmp(pod->spec.namespace_name, namespace_name) == 0)
+        if (string_equal(pod->spec.name, name) && pod->spec.namespace_name != NULL &&
+            string_equal(pod->spec.namespace_name, namespace_name))
             return history_copy(&pod->history, since_s, ret_points);
     return 0;
 }

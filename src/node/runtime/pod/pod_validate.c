@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/pod_rules.h"
+#include "base/text.h"
 #include "policy/capabilities.h"
 #include "runtime/pod.h"
 #include "volumes/driver.h"
@@ -91,7 +92,7 @@ static int validate_volumes(const struct runtime_pod *pod, struct error *error)
             return error_set(error, ERROR_INVALID,
                              "the name of the volume at index %zu is not a DNS label", i);
         for (size_t j = 0; j < i; j++)
-            if (strcmp(pod->volumes[j].name, volume->name) == 0)
+            if (string_equal(pod->volumes[j].name, volume->name))
                 return error_set(error, ERROR_INVALID, "two volumes are named %s", volume->name);
         const struct volume_driver *driver = volume_driver_of(volume);
         if (driver == NULL)
@@ -105,7 +106,7 @@ static int validate_volumes(const struct runtime_pod *pod, struct error *error)
 static bool has_volume(const struct runtime_pod *pod, const char *name)
 {
     for (size_t i = 0; i < pod->volumes_count; i++)
-        if (strcmp(pod->volumes[i].name, name) == 0)
+        if (string_equal(pod->volumes[i].name, name))
             return true;
     return false;
 }
@@ -148,7 +149,8 @@ const char *runtime_hook_stage_name(enum runtime_hook_stage stage)
 
 static bool is_below_dev(const char *path)
 {
-    return podrules_is_mount_path(path) && strncmp(path, "/dev/", 5) == 0 && stays_below(path + 5);
+    return podrules_is_mount_path(path) && string_has_prefix(path, "/dev/") &&
+           stays_below(path + 5);
 }
 
 static int validate_devices(const struct runtime_container *container, struct error *error)
@@ -163,7 +165,7 @@ static int validate_devices(const struct runtime_container *container, struct er
         if (!podrules_is_path(container->hooks[i].path))
             return error_set(error, ERROR_INVALID, "the path of a hook is not absolute");
     for (size_t i = 0; i < container->devices_count; i++)
-        if (strncmp(container->devices[i].path, "/dev/", 5) != 0 ||
+        if (!string_has_prefix(container->devices[i].path, "/dev/") ||
             !podrules_is_mount_path(container->devices[i].path))
             return error_set(error, ERROR_INVALID, "device \"%s\" is not under /dev",
                              container->devices[i].path);
@@ -222,7 +224,7 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
         return error_set(error, ERROR_INVALID,
                          "the name of the container at index %zu is not a DNS label", index);
     for (size_t j = 0; j < index; j++)
-        if (strcmp(pod->containers[j].name, container->name) == 0)
+        if (string_equal(pod->containers[j].name, container->name))
             return error_set(error, ERROR_INVALID, "two containers are named %s", container->name);
     if ((container->sidecar && !container->init_container && container->ephemeral == NULL) ||
         (container->message_path != NULL && !podrules_is_mount_path(container->message_path)))

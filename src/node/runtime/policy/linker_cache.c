@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 #define CACHE_MAGIC        "glibc-ld.so.cache1.1"
 #define LEGACY_MAGIC       "ld.so-1.7.0"
@@ -117,7 +118,7 @@ static size_t keep_entries(struct bytes old, struct named_entry *entries, size_t
         bool is_kept = name != NULL && string_at(old, entry.path_at, PATH_MAX) != NULL &&
                        (entry.hwcap & HWCAP_EXTENSION) == 0;
         for (size_t j = 0; j < added_count && is_kept; j++)
-            is_kept = entry.flags != NATIVE_LIBRARY || strcmp(entries[j].name, name) != 0;
+            is_kept = entry.flags != NATIVE_LIBRARY || !string_equal(entries[j].name, name);
         if (is_kept) {
             entries[count] = (struct named_entry){name, count, entry};
             count++;

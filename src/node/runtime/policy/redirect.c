@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 
 enum redirect_verdict redirect_advance(struct redirect_chain *chain, int status,
                                        const char *location)
@@ -17,7 +18,7 @@ enum redirect_verdict redirect_advance(struct redirect_chain *chain, int status,
     /* Servers send spaces and UTF-8 unescaped. */
     percent_escape_except(&escaped, bytes_of_string(location), "!#$%&'()*+,/:;=?@[]");
     if (http_url_resolve(&chain->url, buf_text(&escaped), &next, &ERROR_INIT) < 0 ||
-        strcmp(next.host, chain->url.host) != 0)
+        !string_equal(next.host, chain->url.host))
         return REDIRECT_FINAL;
     if (++chain->redirects_count == REDIRECT_CHAIN_MAX)
         return REDIRECT_TOO_MANY;

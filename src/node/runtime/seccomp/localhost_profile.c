@@ -43,7 +43,7 @@ static int check_keys(const struct compiler *compiler, json_t *object, const cha
         return profile_error(compiler, where, "is not an object");
     JSON_OBJECT_FOREACH (key, value, object) {
         size_t i = 0;
-        while (keys[i] != NULL && strcmp(keys[i], key) != 0)
+        while (keys[i] != NULL && !string_equal(keys[i], key))
             i++;
         if (keys[i] == NULL)
             return error_set(compiler->error, ERROR_INVALID, "%s has an unknown key \"%.40s\"",
@@ -95,11 +95,11 @@ static int read_action(const struct compiler *compiler, const json_t *object, co
     if (number != NULL && (!json_is_integer(number) || errnum < 0 || errnum > UINT16_MAX))
         return error_set(compiler->error, ERROR_INVALID, "%s: %s is not a valid errno", where,
                          errno_key);
-    *ret_action = strcmp(name, "SCMP_ACT_ERRNO") == 0   ? SCMP_ACT_ERRNO((uint32_t)errnum)
-                  : strcmp(name, "SCMP_ACT_TRACE") == 0 ? SCMP_ACT_TRACE((uint32_t)errnum)
-                                                        : UINT32_MAX;
+    *ret_action = string_equal(name, "SCMP_ACT_ERRNO")   ? SCMP_ACT_ERRNO((uint32_t)errnum)
+                  : string_equal(name, "SCMP_ACT_TRACE") ? SCMP_ACT_TRACE((uint32_t)errnum)
+                                                         : UINT32_MAX;
     for (size_t i = 0; i < ARRAY_LENGTH(actions); i++)
-        if (strcmp(actions[i].name, name) == 0)
+        if (string_equal(actions[i].name, name))
             *ret_action = actions[i].action;
     if (*ret_action == UINT32_MAX)
         return error_set(compiler->error, ERROR_INVALID, "%s: %s \"%.40s\" is not supported", where,
@@ -154,7 +154,7 @@ static int read_architectures(const struct compiler *compiler, const json_t *roo
         if (check_keys(compiler, entry, keys, "archMap") < 0 ||
             check_strings(compiler, others, "subArchitectures") < 0)
             return -1;
-        if (name != NULL && strcmp(name, NATIVE) == 0)
+        if (name != NULL && string_equal(name, NATIVE))
             names = others;
     }
     return add_architectures(compiler, names);
@@ -241,7 +241,7 @@ static int read_condition(const struct compiler *compiler, json_t *argument, con
         (value != NULL && !json_is_integer(value)) || (second != NULL && !json_is_integer(second)))
         return profile_error(compiler, where, "args need an index from 0 to 5 and integer values");
     for (size_t i = 0; op != NULL && i < ARRAY_LENGTH(ops); i++)
-        if (strcmp(ops[i].name, op) == 0) {
+        if (string_equal(ops[i].name, op)) {
             *ret_condition = (struct scmp_arg_cmp){.arg = (unsigned)json_integer_value(index),
                                                    .op = ops[i].op,
                                                    .datum_a = (uint64_t)json_integer_value(value),
@@ -354,8 +354,8 @@ static int check_flags(const struct compiler *compiler, const json_t *root)
         return -1;
     JSON_ARRAY_FOREACH (item, flags) {
         const char *flag = json_text(item);
-        if (strcmp(flag, "SECCOMP_FILTER_FLAG_TSYNC") != 0 &&
-            strcmp(flag, "SECCOMP_FILTER_FLAG_SPEC_ALLOW") != 0)
+        if (!string_equal(flag, "SECCOMP_FILTER_FLAG_TSYNC") &&
+            !string_equal(flag, "SECCOMP_FILTER_FLAG_SPEC_ALLOW"))
             return error_set(compiler->error, ERROR_INVALID,
                              "the seccomp flag \"%.60s\" is not supported", flag);
     }

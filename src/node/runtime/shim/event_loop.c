@@ -218,7 +218,7 @@ static void shim_fini(struct shim *shim)
 
 bool shim_wanted(int argc, char **argv)
 {
-    return argc == SHIM_ARGUMENTS_COUNT && strcmp(argv[1], SHIM_ROLE) == 0;
+    return argc == SHIM_ARGUMENTS_COUNT && string_equal(argv[1], SHIM_ROLE);
 }
 
 int shim_main(int argc, char **argv)

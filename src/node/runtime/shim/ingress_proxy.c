@@ -225,7 +225,7 @@ void ingress_proxy_serve(struct shim *shim, uint64_t call_id, struct bytes body,
         return;
     }
     bool changed = set_sockets(ingress_proxy, &launch, &problem);
-    if (strcmp(ingress_proxy->build, launch.build) != 0) {
+    if (!string_equal(ingress_proxy->build, launch.build)) {
         int exe_fd = open(launch.exe, O_RDONLY | O_CLOEXEC);
         if (exe_fd < 0) {
             struct step_failure failure;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cgroup/kill.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -45,7 +46,7 @@ struct instance *shim_find_instance(struct pod *pod, const char *name)
 {
     struct instance *instance;
     LIST_FOREACH (instance, &pod->instances, in_pod)
-        if (name != NULL && strcmp(instance->name, name) == 0)
+        if (name != NULL && string_equal(instance->name, name))
             return instance;
     return NULL;
 }

@@ -12,7 +12,7 @@
 struct managed_container *managed_pod_find_container(struct managed_pod *pod, const char *name)
 {
     for (size_t i = 0; name != NULL && i < pod->spec.containers_count; i++)
-        if (strcmp(pod->spec.containers[i].name, name) == 0)
+        if (string_equal(pod->spec.containers[i].name, name))
             return &pod->containers[i];
     return NULL;
 }

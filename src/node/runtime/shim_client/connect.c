@@ -217,7 +217,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
             fd = unix_socket_connect(dir_fd, SOCKET_NAME);
             continue;
         }
-        bool stale = strcmp(hello.build, image->build) != 0 && hello.pods_count == 0;
+        bool stale = !string_equal(hello.build, image->build) && hello.pods_count == 0;
         if (stale && attempt + 1 < CONNECT_TRIES) {
             if (shim_link_quit(fd, error) < 0)
                 return -1;

@@ -22,6 +22,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/space.h"
 #include "policy/passwd.h"
@@ -103,8 +104,8 @@ static json_t *hash_file(struct copying *copying, int path_fd, mode_t flipped)
 
 static int is_child_entry(const struct dirent *entry)
 {
-    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-           strcmp(entry->d_name, FILE_COPY_STATE_NAME) != 0;
+    return !string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
+           !string_equal(entry->d_name, FILE_COPY_STATE_NAME);
 }
 
 static int list_wanted(struct copying *copying, const char *path, const char *key, size_t depth)
@@ -449,7 +450,7 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
 {
     json_auto_t *earlier = json_copy(copying->files);
     JSON_OBJECT_FOREACH (path, hash, earlier) {
-        if (strncmp(path, copying->prefix, strlen(copying->prefix)) != 0 ||
+        if (!string_has_prefix(path, copying->prefix) ||
             json_object_get(copying->wanted, path) != NULL)
             continue;
         if (check_canceled(copying, error) < 0)

@@ -9,7 +9,6 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "common/fs.h"
@@ -74,7 +73,7 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
 static bool mounts_volume(const struct runtime_container *container, const char *volume)
 {
     for (size_t i = 0; i < container->mounts_count; i++)
-        if (strcmp(container->mounts[i].volume, volume) == 0)
+        if (string_equal(container->mounts[i].volume, volume))
             return true;
     return false;
 }
@@ -158,7 +157,7 @@ static void on_slow_path(void *user)
     TEXT_FORMAT(text, "waiting for host path %.160s: its file system is slow or does not respond",
                 paths->path);
     utf8_repair(text);
-    if (strcmp(text, pod->message) != 0)
+    if (!string_equal(text, pod->message))
         managed_pod_mark_dirty(pod);
     memcpy(pod->message, text, sizeof(text));
     deadline_set(&pod->runtime->deadlines, &paths->timer, RUNTIME_SLOW_PATH_MS);

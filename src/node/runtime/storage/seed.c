@@ -14,6 +14,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
 #include "os/file.h"
@@ -39,7 +40,7 @@ static const char *next_name(DIR *dir)
 {
     const struct dirent *entry;
     while (errno = 0, (entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
             return entry->d_name;
     return NULL;
 }

@@ -61,7 +61,7 @@ static struct runtime_volume copy_image_volume(struct volume_job *job, const cha
 {
     for (size_t i = 0; name != NULL && i < job->pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &job->pod->spec.volumes[i];
-        if (volume->kind == RUNTIME_VOLUME_IMAGE && strcmp(volume->name, name) == 0)
+        if (volume->kind == RUNTIME_VOLUME_IMAGE && string_equal(volume->name, name))
             return copy_layers(job, volume->layers, volume->layers_count);
     }
     return (struct runtime_volume){.layers_count = 0};
@@ -82,7 +82,7 @@ static void add_seed(struct volume_job *job, const struct runtime_container *con
                      const char *volume, const char *path)
 {
     const struct runtime_mount *mount = container->mounts, *end = mount + container->mounts_count;
-    while (mount < end && (mount->sub_path != NULL || strcmp(mount->volume, volume) != 0))
+    while (mount < end && (mount->sub_path != NULL || !string_equal(mount->volume, volume)))
         mount++;
     if (mount == end)
         return;
@@ -100,7 +100,7 @@ static void add_copies(struct volume_job *job, const struct runtime_container *c
 {
     for (size_t i = 0; i < container->mounts_count; i++) {
         const struct runtime_mount *mount = &container->mounts[i];
-        if (!mount->gets_files || strcmp(mount->volume, volume) != 0)
+        if (!mount->gets_files || !string_equal(mount->volume, volume))
             continue;
         MEM_GROW(job->copies, job->copies_count, job->copies_capacity);
         job->copies[job->copies_count++] =

@@ -138,7 +138,7 @@ const struct volume_driver *volume_driver_of(const struct runtime_volume *volume
     const char *type = volume->remote.type != NULL ? volume->remote.type : "";
     for (size_t i = 0; i < ARRAY_LENGTH(drivers); i++)
         if (drivers[i].kind == volume->kind &&
-            (drivers[i].type == NULL || strcmp(drivers[i].type, type) == 0))
+            (drivers[i].type == NULL || string_equal(drivers[i].type, type)))
             return &drivers[i];
     return NULL;
 }

@@ -10,6 +10,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/text.h"
 #include "driver.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
@@ -49,11 +50,11 @@ static void read_options(const char *text, struct options *options)
         size_t length = strcspn(text, ",");
         unsigned long flag = flag_of(text, length);
         options->flags |= flag;
-        if (flag == 0 && !(length == 2 && strncmp(text, "rw", 2) == 0))
+        if (flag == 0 && !(length == 2 && string_has_prefix(text, "rw")))
             buf_printf(&options->text, ",%.*s", (int)length, text);
-        if (strncmp(text, "vers=", 5) == 0 || strncmp(text, "nfsvers=", 8) == 0)
+        if (string_has_prefix(text, "vers=") || string_has_prefix(text, "nfsvers="))
             options->has_version = true;
-        if (strncmp(text, "port=", 5) == 0)
+        if (string_has_prefix(text, "port="))
             options->port = (uint16_t)strtoul(text + 5, NULL, 10);
         text += length + (text[length] == ',');
     }

@@ -40,14 +40,14 @@ static const char *environment(const char *name)
     for (size_t i = 0; i < json_array_size(words); i++)
         if (string_has_prefix(text_at(words, i), name) && text_at(words, i)[strlen(name)] == '=')
             return text_at(words, i) + strlen(name) + 1;
-    return strcmp(name, "HOME") == 0 ? "/home/nobody" : NULL;
+    return string_equal(name, "HOME") ? "/home/nobody" : NULL;
 }
 
 static struct compose_strings option(const char *name, const char *storage[static WORDS_MAX])
 {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(words); i++)
-        if (strcmp(text_at(words, i), name) == 0)
+        if (string_equal(text_at(words, i), name))
             storage[count++] = text_at(words, i + 1);
     storage[count] = NULL;
     return (struct compose_strings){storage, count};

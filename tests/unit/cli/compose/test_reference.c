@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "os/file.h"
 #include "spec/spec.h"
 
@@ -58,7 +59,7 @@ static void expect_table(const char *path, const char *header, const char *rows)
         FILE *file = fopen(path, "we");
         ck_assert(file != NULL && fputs(buf_text(&wanted), file) >= 0 && fclose(file) == 0);
     } else {
-        ck_assert_msg(strcmp(buf_text(&page), buf_text(&wanted)) == 0,
+        ck_assert_msg(string_equal(buf_text(&page), buf_text(&wanted)),
                       "%s is out of date; run this test with SHOAL_UPDATE_GOLDEN=1", path);
     }
     buf_fini(&page);

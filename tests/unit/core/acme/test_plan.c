@@ -149,7 +149,7 @@ static int send_faulty(void *context, const char *url, const char *body,
 static int change_faulty(void *context, const json_t *provider, const struct acme_record *record,
                          struct error *error)
 {
-    bool strikes = fault.count > 0 && strcmp(fault.path, record->adds ? "add" : "remove") == 0;
+    bool strikes = fault.count > 0 && string_equal(fault.path, record->adds ? "add" : "remove");
     fault.count -= strikes;
     ck_assert_str_eq(field_text(provider, "data.password"), "cHc=");
     ck_assert_uint_eq(step.step.account_key.size_bytes, 0);

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
 
@@ -61,7 +62,7 @@ static const char *reason(const char *type)
     text[0] = '\0';
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         const json_t *condition = json_array_get(conditions, i);
-        if (strcmp(json_string_value(json_object_get(condition, "type")), type) == 0)
+        if (string_equal(json_string_value(json_object_get(condition, "type")), type))
             strcpy(text, json_string_value(json_object_get(condition, "reason")));
     }
     json_decref(status);

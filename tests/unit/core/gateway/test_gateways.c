@@ -196,7 +196,7 @@ static struct store_object stored_status(const char *name)
 static void describe_conditions(const json_t *holder)
 {
     JSON_ARRAY_FOREACH (condition, json_object_get(holder, "conditions"))
-        if (strcmp(field_text(condition, "type"), field_text(condition, "reason")) != 0)
+        if (!string_equal(field_text(condition, "type"), field_text(condition, "reason")))
             buf_printf(&text, "%s=%s:%s ", field_text(condition, "type"),
                        field_text(condition, "status"), field_text(condition, "reason"));
 }
@@ -800,16 +800,16 @@ static int find_server(const char *host, bool counts_closed)
             for (const struct model_ingress_route *route = ingress.routes;
                  route < ingress.routes + ingress.routes_count; route++)
                 has_route |=
-                    strcmp(route->host, host) == 0 &&
+                    string_equal(route->host, host) &&
                     (counts_closed || written[i].kind != RANDOM_ROUTE || route->path[0] != '\0') &&
-                    strcmp(owner, route->options != NULL ? route->options->owner
-                                                         : ingress.namespace_name) == 0;
+                    string_equal(owner, route->options != NULL ? route->options->owner
+                                                               : ingress.namespace_name);
             model_ingress_fini(&ingress);
         }
         arena_fini(&arena);
     }
     for (int i = 0; i < (int)ARRAY_LENGTH(tenants) && has_route; i++)
-        if (strcmp(tenants[i], owner) == 0)
+        if (string_equal(tenants[i], owner))
             return i;
     return -1;
 }
@@ -817,7 +817,7 @@ static int find_server(const char *host, bool counts_closed)
 static struct random_write *find_written(const char *key)
 {
     for (size_t i = 0; i < written_count; i++)
-        if (strcmp(written[i].key, key) == 0)
+        if (string_equal(written[i].key, key))
             return &written[i];
     snprintf(written[written_count].key, sizeof(written[0].key), "%s", key);
     return &written[written_count++];
@@ -829,20 +829,20 @@ static bool gives_up(const struct random_write *write, const char *owner, const 
     const struct random_write *old = find_written(write->key);
     if (write->kind == RANDOM_CLASS)
         return strstr(write->body, "shoal.dev") == NULL;
-    if (write->kind == RANDOM_LABEL || old->host == NULL || strcmp(old->host, host) != 0)
+    if (write->kind == RANDOM_LABEL || old->host == NULL || !string_equal(old->host, host))
         return false;
-    if (host[0] == '\0' && write->kind == RANDOM_ROUTE && strcmp(old->parent, owner) == 0)
+    if (host[0] == '\0' && write->kind == RANDOM_ROUTE && string_equal(old->parent, owner))
         return true;
-    return strcmp(write->namespace_name, owner) == 0 &&
+    return string_equal(write->namespace_name, owner) &&
            (write->kind == RANDOM_ROUTE || host[0] == '\0' || write->host == NULL ||
-            strcmp(write->host, host) != 0);
+            !string_equal(write->host, host));
 }
 
 /* Returns true if the write asks a Gateway of the wildcard's owner for the name under it. */
 static bool asks_for_name(const struct random_write *write, const char *owner)
 {
     return write->kind == RANDOM_ROUTE && write->host == random_hosts[0] &&
-           strcmp(write->parent, owner) == 0;
+           string_equal(write->parent, owner);
 }
 
 /* Stores the writes, which different nodes have accepted at the same time. */

@@ -189,7 +189,7 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
         break;
     case MEMBER_TRACE:
         host->name_conflicts_count +=
-            strncmp((const char *)item->text.data, "name conflict", 13) == 0;
+            string_has_prefix((const char *)item->text.data, "name conflict");
         break;
     }
 }

@@ -317,7 +317,7 @@ static uint64_t requested(const struct model_requests *requests, const char *nam
 {
     uint64_t count = 0;
     for (size_t i = 0; i < requests->extended_count; i++)
-        if (strcmp(requests->extended[i].name, name) == 0)
+        if (string_equal(requests->extended[i].name, name))
             count += requests->extended[i].count;
     return count;
 }

@@ -7,6 +7,7 @@
 #include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
@@ -38,7 +39,7 @@ static void put_config(size_t peer, const char *key, const char *value)
 {
     put(peer, key,
         json_pack("{s:s, s:s, s:{s:s}, s:{s:s}}", "apiVersion", "v1", "kind",
-                  strcmp(key, SECRET) == 0 ? "Secret" : "ConfigMap", "metadata", "name",
+                  string_equal(key, SECRET) ? "Secret" : "ConfigMap", "metadata", "name",
                   strrchr(key, '/') + 1, "data", "value", value));
 }
 

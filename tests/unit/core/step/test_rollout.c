@@ -74,7 +74,7 @@ static void expect_progress(const char *reason)
         json_t *status = core_workload_status(c.peers[i].core, object.uid);
         const json_t *condition =
             field_find(json_object_get(status, "conditions"), "type", "Progressing");
-        ck_assert_msg(strcmp(field_text(condition, "reason"), reason) == 0, "peer %zu: %s: %s", i,
+        ck_assert_msg(string_equal(field_text(condition, "reason"), reason), "peer %zu: %s: %s", i,
                       field_text(condition, "reason"), field_text(condition, "message"));
         json_decref(status);
     }

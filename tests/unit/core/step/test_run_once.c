@@ -404,7 +404,7 @@ static void expect_job_at(int line, size_t peer, const char *reason, int failed,
     struct store_object object = existing_object(c.peers[peer].core, JOB);
     json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     const char *found = field_text(json_array_get(field_at(status, "conditions"), 0), "reason");
-    ck_assert_msg(strcmp(found, reason) == 0 && field_number(status, "failed", 0) == failed &&
+    ck_assert_msg(string_equal(found, reason) && field_number(status, "failed", 0) == failed &&
                       starts() == started,
                   "line %d: %u started, %s", line, (unsigned)starts(), json_dumps(status, 0));
     json_decref(status);

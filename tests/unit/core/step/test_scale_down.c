@@ -144,7 +144,7 @@ static void expect_at(int line, const char *slots, uint64_t started)
         if (c.peers[i].core != NULL)
             STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[i].core))
                 buf_printf(&found, "%u", assignment->slot.ordinal);
-        ck_assert_msg(c.peers[i].core == NULL || strcmp(buf_text(&found), slots) == 0,
+        ck_assert_msg(c.peers[i].core == NULL || string_equal(buf_text(&found), slots),
                       "line %d: peer %zu has the slots %s", line, i, buf_text(&found));
         starts += c.peers[i].pods_started;
         buf_fini(&found);

@@ -191,7 +191,7 @@ static void without_thread_cache(char **argv)
 {
     static const char name[] = "GLIBC_TUNABLES", value[] = "glibc.malloc.tcache_count=0";
     const char *before = getenv(name);
-    if (SANITIZED || (before != NULL && strcmp(before, value) == 0))
+    if (SANITIZED || (before != NULL && string_equal(before, value)))
         return;
     if (setenv(name, value, 1) == 0)
         (void)execv("/proc/self/exe", argv);

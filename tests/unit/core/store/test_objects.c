@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "lib.h"
 #include "store/loops.h"
 
@@ -420,7 +421,7 @@ static bool collect_keys(char *text, const struct store_object *object)
 {
     strcat(text, object->key);
     strcat(text, " ");
-    return strcmp(object->key, "d") != 0;
+    return !string_equal(object->key, "d");
 }
 
 START_TEST(objects_are_listed_by_key)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "lib.h"
 #include "objects/entries.h"
 #include "records/records.h"
@@ -56,7 +57,7 @@ static void take_object(const char *const words[static 10])
     struct wire_object object = make_object(words[1], 0, number(words[4]), 0, 0, "");
     object.created_wall_ms = 0;
     object.version.hlc = number(words[3]);
-    object.deleted = strcmp(words[5], "deleted") == 0;
+    object.deleted = string_equal(words[5], "deleted");
     parse_uid(words[2], object.uid);
     uint64_t before[STORE_BUCKETS_COUNT];
     store_digest(store, before);
@@ -75,13 +76,13 @@ static void take_t2(const char *const words[static 9])
     uint64_t before[STORE_BUCKETS_COUNT];
     store_digest(store, before);
     ck_assert_uint_eq(number(words[7]), generation);
-    if (strcmp(words[0], "assignment") == 0) {
+    if (string_equal(words[0], "assignment")) {
         struct wire_assignment assignment = make_assignment(node, generation, seq, 0, 9, 0);
         parse_uid(words[2], assignment.pod_uid);
         ck_assert_int_eq(put_assignment(store, 0, &assignment), STORE_NEW);
     } else {
         struct wire_node_status status =
-            make_status(node, generation, seq, strcmp(words[0], "complete") == 0);
+            make_status(node, generation, seq, string_equal(words[0], "complete"));
         ck_assert_int_eq(put_status(store, &status), STORE_NEW);
     }
     check_item(before, number(words[6]), number(words[8]));
@@ -100,10 +101,10 @@ START_TEST(vectors)
         if (count == 0 || words[0][0] == '#')
             continue;
         lines++;
-        if (strcmp(words[0], "root") == 0 && count == 4) {
+        if (string_equal(words[0], "root") && count == 4) {
             ck_assert_uint_eq(taken, number(words[1]));
             ck_assert_uint_eq(store_digest(store, NULL), number(words[3]));
-        } else if (strcmp(words[0], "object") == 0 && count == 10) {
+        } else if (string_equal(words[0], "object") && count == 10) {
             take_object(words);
         } else {
             ck_assert_msg(count == 9, "%s", words[0]);

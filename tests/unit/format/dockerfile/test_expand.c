@@ -5,15 +5,16 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "dockerfile/expand.h"
 
 static const char *value_of(void *context, const char *name)
 {
-    if (strcmp(name, "foo") == 0)
+    if (string_equal(name, "foo"))
         return "bar";
-    if (strcmp(name, "path") == 0)
+    if (string_equal(name, "path"))
         return "/a/b/c.tar.gz";
-    return strcmp(name, "empty") == 0 ? "" : NULL;
+    return string_equal(name, "empty") ? "" : NULL;
 }
 
 static const struct dockerfile_values values = {.lookup = value_of, .escape = '\\'};

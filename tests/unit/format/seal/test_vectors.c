@@ -1,5 +1,6 @@
 /* Checks the implementation against proto/envelope.vectors. */
 #include "base/array.h"
+#include "base/text.h"
 #include "handshake_fixture.h"
 #include "seal/datagram.h"
 
@@ -19,7 +20,7 @@ static struct bytes vector(const char *name)
     uint8_t *value = values[values_count++];
     while (!found && fgets(line, sizeof(line), file) != NULL) {
         size_t name_bytes = strlen(name);
-        if (strncmp(line, name, name_bytes) != 0 || strncmp(line + name_bytes, " = ", 3) != 0)
+        if (strncmp(line, name, name_bytes) != 0 || !string_has_prefix(line + name_bytes, " = "))
             continue;
         found = sodium_hex2bin(value, VALUE_BYTES_MAX, line + name_bytes + 3,
                                strlen(line) - name_bytes - 4, NULL, &size_bytes, NULL) == 0;

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "header.h"
 #include "tar/tarball.h"
@@ -253,7 +254,7 @@ END_TEST
 
 static bool excludes_b(void *user, const char *path, bool is_directory)
 {
-    return is_directory && strcmp(path, "a/b") == 0;
+    return is_directory && string_equal(path, "a/b");
 }
 
 START_TEST(a_filtered_tree_arrives_completely_or_fails)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "types.h"
 
 #define RUN_BYTES_MAX 40
@@ -10,7 +11,7 @@
 const struct type *type_by_name(const char *name)
 {
     for (size_t i = 0; i < types_count; i++) {
-        if (strcmp(types[i].name, name) == 0)
+        if (string_equal(types[i].name, name))
             return &types[i];
     }
     return NULL;

@@ -44,7 +44,7 @@ static void parse_hex(struct vector *vector, char *text)
 
 static void check_text(const struct vector *vector, const struct buf *found, const char *dump)
 {
-    ck_assert_msg(strcmp(buf_text(found), dump) == 0, "%s:\n is %s\n not %s", vector->place,
+    ck_assert_msg(string_equal(buf_text(found), dump), "%s:\n is %s\n not %s", vector->place,
                   buf_text(found), dump);
 }
 
@@ -57,7 +57,7 @@ static void check_bytes(const struct vector *vector, const struct buf *found, si
 
 static void check_verdict(const struct vector *vector, enum wire_verdict verdict)
 {
-    ck_assert_msg(strcmp(wire_verdict_name(verdict), vector->verdict) == 0, "%s: %s, not %s",
+    ck_assert_msg(string_equal(wire_verdict_name(verdict), vector->verdict), "%s: %s, not %s",
                   vector->place, wire_verdict_name(verdict), vector->verdict);
 }
 
@@ -136,7 +136,7 @@ static void parse_type(struct vector *vector, const char *text)
 {
     char form[16] = "", name[128] = "";
     ck_assert_int_ge(sscanf(text, "%15s %127s", form, name), 1);
-    vector->message = strcmp(form, "message") == 0;
+    vector->message = string_equal(form, "message");
     vector->type = name[0] != '\0' ? type_by_name(name) : NULL;
     ck_assert_msg(vector->type != NULL || name[0] == '\0', "no such type: %s", name);
 }
@@ -150,17 +150,17 @@ static void check_file(const char *path)
     ck_assert_msg(file != NULL, "cannot read %s", path);
     while (fgets(line, sizeof(line), file) != NULL) {
         line[strcspn(line, "\n")] = '\0';
-        if (strncmp(line, "type ", 5) == 0)
+        if (string_has_prefix(line, "type "))
             parse_type(&vector, line + 5);
-        else if (strncmp(line, "vector ", 7) == 0)
+        else if (string_has_prefix(line, "vector "))
             TEXT_FORMAT(vector.place, "%s: %.100s", path, line + 7);
-        else if (strncmp(line, "verdict ", 8) == 0)
+        else if (string_has_prefix(line, "verdict "))
             TEXT_COPY(vector.verdict, line + 8);
-        else if (strncmp(line, "hex", 3) == 0)
+        else if (string_has_prefix(line, "hex"))
             parse_hex(&vector, line + 3);
-        if (strncmp(line, "dump ", 5) == 0)
+        if (string_has_prefix(line, "dump "))
             check_vector(&vector, line + 5);
-        else if (strncmp(line, "hex", 3) == 0 && strcmp(vector.verdict, "ok") != 0)
+        else if (string_has_prefix(line, "hex") && !string_equal(vector.verdict, "ok"))
             check_vector(&vector, "");
     }
     (void)fclose(file);

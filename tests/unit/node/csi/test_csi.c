@@ -71,9 +71,9 @@ static const char *read_string(struct bytes message, uint32_t number, char text[
 static void act(const char *name, struct bytes request)
 {
     char target[256];
-    if (strcmp(name, "NodeStageVolume") == 0 && mounts_staging)
+    if (string_equal(name, "NodeStageVolume") && mounts_staging)
         ck_assert_int_eq(mount("disk", read_string(request, 3, staging), "tmpfs", 0, NULL), 0);
-    if (strcmp(name, "NodePublishVolume") != 0 || is_idle)
+    if (!string_equal(name, "NodePublishVolume") || is_idle)
         return;
     (void)rmdir(read_string(request, 4, target));
     ck_assert(symlink("disk", target) == 0 || errno == EEXIST);
@@ -83,22 +83,22 @@ static int serve(void *user, const char *method, struct bytes request, struct bu
                  struct error *error)
 {
     const char *name = strrchr(method, '/') + 1;
-    if (strcmp(name, "GetInfo") == 0) {
+    if (string_equal(name, "GetInfo")) {
         model_protobuf_put_bytes(1, bytes_of_string("CSIPlugin"), response);
         model_protobuf_put_bytes(2, bytes_of_string("disk.example"), response);
         model_protobuf_put_bytes(4, bytes_of_string(version), response);
-    } else if (strcmp(name, "NodeGetInfo") == 0) {
+    } else if (string_equal(name, "NodeGetInfo")) {
         model_protobuf_put_bytes(1, bytes_of_string("node-1"), response);
-    } else if (strcmp(name, "NodeGetCapabilities") == 0) {
+    } else if (string_equal(name, "NodeGetCapabilities")) {
         put_nested(1, 1, CSI_CAN_STAGE, response);
         put_nested(1, 1, CSI_CAN_EXPAND, response);
-    } else if (strcmp(name, "NotifyRegistrationStatus") == 0) {
+    } else if (string_equal(name, "NotifyRegistrationStatus")) {
         verdict = request.data[1];
     } else {
         buf_printf(&calls, "%.*s ", (int)(strlen(name) - strlen("NodeVolume")), name + 4);
         act(name, request);
     }
-    return strcmp(name, failing) == 0 ? error_set(error, ERROR_IO, "no disk") : 0;
+    return string_equal(name, failing) ? error_set(error, ERROR_IO, "no disk") : 0;
 }
 
 static int on_register(void *user, const json_t *driver, struct error *error)

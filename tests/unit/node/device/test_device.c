@@ -117,7 +117,7 @@ static void put_gpus(void)
 static const struct runtime_file *file_at(const struct device_edits *edits, const char *target)
 {
     for (size_t i = 0; i < edits->files_count; i++)
-        if (strcmp(edits->files[i].target, target) == 0)
+        if (string_equal(edits->files[i].target, target))
             return &edits->files[i];
     return NULL;
 }
@@ -125,7 +125,7 @@ static const struct runtime_file *file_at(const struct device_edits *edits, cons
 static const struct runtime_device *node_at(const struct device_edits *edits, const char *path)
 {
     for (size_t i = 0; i < edits->nodes_count; i++)
-        if (strcmp(edits->nodes[i].path, path) == 0)
+        if (string_equal(edits->nodes[i].path, path))
             return &edits->nodes[i];
     return NULL;
 }

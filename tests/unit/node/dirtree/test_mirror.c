@@ -451,7 +451,7 @@ static int open_count(void)
 
 static bool move_parent(void *context, int dir_fd, const char *name, const struct stat *status)
 {
-    if (strcmp(name, "file") == 0)
+    if (string_equal(name, "file"))
         ck_assert_int_eq(renameat(from_fd, "sub", to_fd, "sub"), 0);
     return true;
 }

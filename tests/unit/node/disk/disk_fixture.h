@@ -82,7 +82,7 @@ static inline bool has(struct disk *disk, enum disk_table table, const char *key
 {
     struct buf value = BUF_INIT;
     int result = disk_get(disk, table, text_bytes(key), &value, &fixture_error);
-    bool matches = result == 0 ? expected != NULL && strcmp(buf_text(&value), expected) == 0
+    bool matches = result == 0 ? expected != NULL && string_equal(buf_text(&value), expected)
                                : expected == NULL && fixture_error.code == ERROR_NOT_FOUND;
     buf_fini(&value);
     return matches;

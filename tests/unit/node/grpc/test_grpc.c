@@ -28,7 +28,7 @@ static bool is_done, cancels;
 static int echo(void *user, const char *method, struct bytes request, struct buf *response,
                 struct error *error)
 {
-    if (strcmp(method, "/test/Echo") != 0)
+    if (!string_equal(method, "/test/Echo"))
         return error_set(error, ERROR_UNSUPPORTED, "100%% unknown\n");
     buf_append(response, request.data, request.size_bytes);
     return 0;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "proxy.h"
 
 static const char *const *variables; /* Names and values, terminated by NULL. */
@@ -10,7 +11,7 @@ static const char *const *variables; /* Names and values, terminated by NULL. */
 static const char *environment(const char *name)
 {
     for (const char *const *pair = variables; *pair != NULL; pair += 2)
-        if (strcmp(pair[0], name) == 0)
+        if (string_equal(pair[0], name))
             return pair[1];
     return NULL;
 }

@@ -140,7 +140,7 @@ void parcel_add_link(struct parcel *parcel, const char *name, const char *target
 void parcel_drop(struct parcel *parcel, const char *name)
 {
     for (size_t i = 0; i < parcel->count; i++) {
-        if (strcmp(parcel->items[i].name, name) != 0)
+        if (!string_equal(parcel->items[i].name, name))
             continue;
         mem_free(parcel->items[i].name);
         buf_fini(&parcel->items[i].data);
@@ -154,7 +154,7 @@ void parcel_drop(struct parcel *parcel, const char *name)
 struct buf *parcel_find(struct parcel *parcel, const char *name)
 {
     for (size_t i = 0; i < parcel->count; i++)
-        if (strcmp(parcel->items[i].name, name) == 0)
+        if (string_equal(parcel->items[i].name, name))
             return &parcel->items[i].data;
     ck_abort_msg("no %s in the parcel", name);
 }

@@ -133,7 +133,7 @@ static int check_store(unsigned int deadly)
                   "killed before change %u: %s", deadly, fixture_error.message);
     ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
     if (image_store_find(store, "web:1", &image, &fixture_error) == 0) {
-        state = strcmp(image->id, old_made.config) == 0 ? 1 : 2;
+        state = string_equal(image->id, old_made.config) ? 1 : 2;
         if (state == 2)
             ck_assert_str_eq(image->id, new_made.config);
         check_contents(image, state == 1 ? "old" : "new");

@@ -59,8 +59,7 @@ static void expect_usual_image(struct image_store *store, const char *reference,
     char *text = read_text(path);
     ck_assert_str_eq(text, "two"); /* The top layer comes first. */
     free(text);
-    ck_assert(strncmp(image->lowerdirs.items[0], image->layers_dir, strlen(image->layers_dir)) ==
-              0);
+    ck_assert(string_has_prefix(image->lowerdirs.items[0], image->layers_dir));
     ck_assert_uint_eq(image->size_bytes, 7);
     image_free(image);
 }

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/source.h"
 #include "image_fixture.h"
 #include "load/bundle_internal.h"
@@ -117,7 +118,7 @@ int __wrap_worker_start(const struct worker_options *options, struct worker_proc
                         struct error *error)
 {
     struct worker_options changed = *options;
-    if (strcmp(options->kind->name, plant->replaced) == 0) {
+    if (string_equal(options->kind->name, plant->replaced)) {
         ck_assert_int_eq(options->kind->access, plant->kind->access);
         changed.kind = plant->kind;
     }

@@ -57,7 +57,7 @@ static enum fault next_fault(const char *digest)
 {
     pthread_mutex_lock(&registry.lock);
     registry.requests_count++;
-    bool faulty = strcmp(digest, registry.fault_digest) == 0 && registry.faults_left > 0;
+    bool faulty = string_equal(digest, registry.fault_digest) && registry.faults_left > 0;
     registry.faults_left -= faulty;
     pthread_mutex_unlock(&registry.lock);
     return faulty ? registry.fault : FAULT_NONE;
@@ -541,7 +541,7 @@ static int get_blob_and_fail_a_load(void *context, const struct image_reference 
                                     const struct image_sink *sink, struct error *error)
 {
     int result = get_blob(NULL, reference, digest, size_bytes, offset_bytes, sink, error);
-    if (strcmp(digest, registry.made.layer_blob) == 0) {
+    if (string_equal(digest, registry.made.layer_blob)) {
         struct buf tar = other_archive();
         has_write_failed = true;
         expect_error(load_bytes(context, &tar, NULL, NULL), ERROR_IO, "cannot sync");

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "netns.h"
 #include "network/paths.h"
 
@@ -317,7 +318,7 @@ int main(int count, char **arguments)
     Suite *suite = suite_create("node/network/tunnel");
     TCase *tcase = tcase_create("tunnel");
     tcase_set_timeout(tcase, 60);
-    if (count > 1 && strcmp(arguments[1], "wireguard") == 0) {
+    if (count > 1 && string_equal(arguments[1], "wireguard")) {
         tcase_add_test(tcase, wireguard_survives_restarts_and_key_changes);
         tcase_add_loop_test(tcase, service_traffic_does_not_use_the_gateway_address, 1, 2);
         tcase_add_test(tcase, encryption_applies_on_a_direct_link);

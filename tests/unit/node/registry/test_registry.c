@@ -49,7 +49,7 @@ static void fill_in(const char *text, char *filled, size_t size_bytes)
 {
     size_t used_bytes = 0;
     for (; *text != '\0' && used_bytes < size_bytes - 8; text++) {
-        if (strncmp(text, "%d", 2) == 0) {
+        if (string_has_prefix(text, "%d")) {
             used_bytes += (size_t)snprintf(filled + used_bytes, 8, "%d", server.port);
             text++;
         } else {
@@ -357,7 +357,7 @@ enum image_blob_state __wrap_image_store_blob(struct image_store *store, const c
     char native[IMAGE_DIGEST_BYTES_MAX];
     digest_of("native", 6, native);
     *ret_fd = memfd_create("blob", MFD_CLOEXEC);
-    ck_assert_int_eq(pwrite(*ret_fd, strcmp(digest, native) == 0 ? "native" : "cached", 6, 0), 6);
+    ck_assert_int_eq(pwrite(*ret_fd, string_equal(digest, native) ? "native" : "cached", 6, 0), 6);
     return IMAGE_BLOB_COMPLETE;
 }
 
@@ -385,7 +385,7 @@ START_TEST(a_cached_tag_is_checked_with_head)
     cache = (void *)&server;
     ck_assert_int_eq(ask(NULL, -1), expected != NULL ? 0 : -1);
     cache = NULL;
-    ck_assert(expected == NULL || strcmp(buf_text(&got), expected) == 0);
+    ck_assert(expected == NULL || string_equal(buf_text(&got), expected));
     end();
 }
 END_TEST

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"

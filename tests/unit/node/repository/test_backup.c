@@ -346,7 +346,7 @@ START_TEST(opening_says_what_is_wrong)
         EXPECT_ERROR(repository_open(storage, &cases[i].options, &other, &failure), cases[i].code);
     shell("rmdir from");
     EXPECT_OK(storage_list_directories(storage, "volumes", &names, &failure));
-    ck_assert(names.count == 2 && strcmp(names.items[0], "a") == 0);
+    ck_assert(names.count == 2 && string_equal(names.items[0], "a"));
     storage_names_fini(&names);
 }
 END_TEST

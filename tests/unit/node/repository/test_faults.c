@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "faulty_storage.h"
 #include "files.h"
 #include "fixture.h"
@@ -124,8 +125,8 @@ static void expect_recovery(void)
     expect_kept();
     EXPECT_OK(repository_list(repository, &snapshots, &failure));
     for (size_t i = 0; i < snapshots.count; i++)
-        if (strcmp(snapshots.items[i].id, kept[0].result.id) != 0 &&
-            strcmp(snapshots.items[i].id, kept[1].result.id) != 0)
+        if (!string_equal(snapshots.items[i].id, kept[0].result.id) &&
+            !string_equal(snapshots.items[i].id, kept[1].result.id))
             expect_restores(repository, snapshots.items[i].id, latest_digest);
     repository_snapshots_fini(&snapshots);
     ck_assert_ptr_null(faulty_storage_find(storage, "/locks/", 0));

@@ -40,10 +40,10 @@ static struct buf out;
 static void respond(int fd, const char *response)
 {
     char byte = 0;
-    if (strcmp(response, CANCEL) == 0) {
+    if (string_equal(response, CANCEL)) {
         atomic_store(&cancelled, true);
         (void)fd_read_full(fd, &byte, 1);
-    } else if (strcmp(response, TRICKLE) == 0) {
+    } else if (string_equal(response, TRICKLE)) {
         for (int result = fd_write_all(fd, OK(""), strlen(OK(""))); result == 0; usleep(20000))
             result = fd_write_all(fd, "x", 1);
     } else {
@@ -199,7 +199,7 @@ START_TEST(listings_follow_continuation_tokens)
             PAGE(DIRECTORY("some/prefix/v/a/") DIRECTORY("some/prefix/v/../") LAST), NULL},
         0);
     EXPECT_OK(storage_list_directories(storage, "v", &names, &failure));
-    ck_assert(names.count == 2 && strcmp(names.items[0], "a") == 0);
+    ck_assert(names.count == 2 && string_equal(names.items[0], "a"));
     storage_names_fini(&names);
     finish("?continuation-token=a%26%2F%3D&delimiter=%2F&list-type=2&prefix=some%2Fprefix%2Fv%2F ");
 }

@@ -13,6 +13,7 @@
 
 #include "base/address_scope.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
 #include "os/clock.h"
@@ -121,14 +122,14 @@ static int run(struct storage *storage, char **arguments)
     struct repository *repository = NULL;
     const struct repository_options options = {.path = arguments[0],
                                                .password = getenv("RESTIC_PASSWORD"),
-                                               .may_create = strcmp(arguments[1], "backup") == 0};
-    if (strcmp(arguments[1], "directories") == 0)
+                                               .may_create = string_equal(arguments[1], "backup")};
+    if (string_equal(arguments[1], "directories"))
         return list_directories(storage, arguments[0]);
     if (repository_open(storage, &options, &repository, &error) < 0)
         return -1;
     int result = error_set(&error, ERROR_INVALID, "unknown command");
     for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
-        if (strcmp(arguments[1], commands[i].name) == 0)
+        if (string_equal(arguments[1], commands[i].name))
             result = commands[i].run(repository, arguments + 2);
     repository_close(repository);
     return result;
@@ -160,7 +161,7 @@ int main(int count, char **arguments)
     uint64_t digest = 0;
     int result = error_set(&error, ERROR_INVALID, "too few arguments");
     signal(SIGPIPE, SIG_IGN);
-    if (count == 3 && strcmp(arguments[1], "digest") == 0) {
+    if (count == 3 && string_equal(arguments[1], "digest")) {
         result = dirtree_digest(open_path(arguments[2]), NULL, &digest, &error);
         printf("%" PRIx64 "\n", digest);
     } else if (count >= 4 && (result = open_storage(arguments + 1, &storage)) == 0) {

@@ -138,7 +138,7 @@ void rig_open_podnet(struct rig *rig)
 static struct rig_pod *pod_by_id(struct rig *rig, const char *id)
 {
     for (unsigned i = 0; i < rig->pods_count; i++)
-        if (strcmp(rig->pods[i].id, id) == 0)
+        if (string_equal(rig->pods[i].id, id))
             return &rig->pods[i];
     ck_assert_uint_lt(rig->pods_count, RIG_PODS_MAX);
     struct rig_pod *pod = &rig->pods[rig->pods_count++];
@@ -244,7 +244,7 @@ static unsigned count_processes(const char *path, const char *skip)
     DIR *dir = opendir(path);
     struct dirent *entry;
     while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || strcmp(entry->d_name, skip) == 0)
+        if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || string_equal(entry->d_name, skip))
             continue;
         char below[1024];
         TEXT_FORMAT(below, "%s/%s", path, entry->d_name);
@@ -283,7 +283,7 @@ static void check_empty(const char *dir, const char *what)
     ck_assert_ptr_nonnull(entries);
     struct dirent *entry;
     while ((entry = readdir(entries)) != NULL)
-        if (entry->d_name[0] != '.' && strcmp(entry->d_name, "lock") != 0)
+        if (entry->d_name[0] != '.' && !string_equal(entry->d_name, "lock"))
             ck_abort_msg("%s/%s is left", path, entry->d_name);
     closedir(entries);
 }

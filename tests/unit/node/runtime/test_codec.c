@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "codec_samples.h"
 #include "codecs.h"
 #include "pod/pod_store.h"
@@ -90,7 +91,7 @@ static void expect_same(const char *type, const char *step)
         describe(&unpacked.data, &texts[i]);
         msgpack_unpacked_destroy(&unpacked);
     }
-    ck_assert_msg(strcmp(buf_text(&texts[0]), buf_text(&texts[1])) == 0,
+    ck_assert_msg(string_equal(buf_text(&texts[0]), buf_text(&texts[1])),
                   "%s, %s:\n%.1900s\n%.1900s", type, step, buf_text(&texts[0]),
                   buf_text(&texts[1]));
     buf_fini(&texts[0]);

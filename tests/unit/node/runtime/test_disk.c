@@ -113,7 +113,7 @@ static void expect_record(const char *text)
     struct buf read = BUF_INIT;
     struct error error;
     ck_assert_int_eq(pod_store_read(dir, ID, "record", &read, &error), 0);
-    ck_assert(strcmp(buf_text(&read), text) == 0);
+    ck_assert(string_equal(buf_text(&read), text));
     buf_fini(&read);
 }
 

@@ -232,7 +232,7 @@ START_TEST(a_start_that_fails_is_retried_by_policy)
     TEXT_FORMAT(target, "%s/bin/true", rig.image_dir);
     ck_assert_int_eq(symlink("busybox", path), 0);
     spec.argv[0] = "/bin/foo";
-    while (strcmp(rig_pod(&rig, 1)->containers[0].last.reason, "StartError") == 0)
+    while (string_equal(rig_pod(&rig, 1)->containers[0].last.reason, "StartError"))
         uv_run(&rig.loop, UV_RUN_ONCE);
 }
 END_TEST

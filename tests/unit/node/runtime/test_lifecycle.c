@@ -41,7 +41,7 @@ START_TEST(a_failing_container_is_restarted_with_backoff)
     ck_assert_int_eq(status->last.exit_code, 3);
     ck_assert_int_eq(rig_pod(&rig, 1)->status.phase, RUNTIME_PHASE_RUNNING);
     while (status->state != RUNTIME_CONTAINER_WAITING ||
-           strcmp(status->reason, "CrashLoopBackOff") != 0)
+           !string_equal(status->reason, "CrashLoopBackOff"))
         uv_run(&rig.loop, UV_RUN_ONCE);
     ck_assert_ptr_nonnull(strstr(status->message, "back-off"));
     ck_assert_ptr_nonnull(strstr(status->message, "(exit code 3)"));

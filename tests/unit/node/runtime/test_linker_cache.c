@@ -67,7 +67,7 @@ START_TEST(entries_keep_the_order_of_ldconfig)
     list_cache(&host, &before);
     list_cache(&cache, &after);
     ck_assert_ptr_nonnull(strstr(buf_text(&before), "libc.so.6 "));
-    ck_assert(strcmp(buf_text(&before), buf_text(&after)) == 0);
+    ck_assert(string_equal(buf_text(&before), buf_text(&after)));
 }
 END_TEST
 

@@ -53,7 +53,7 @@ static void expect_log(const char *expected)
 {
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
-    ck_assert_msg(strcmp(text, expected) == 0, "\"%s\", not \"%s\" %s", text, expected,
+    ck_assert_msg(string_equal(text, expected), "\"%s\", not \"%s\" %s", text, expected,
                   rig_pod(&rig, 1)->containers[0].last.message);
     mem_free(text);
 }
@@ -111,7 +111,7 @@ static bool waits_because(struct rig *the_rig, void *user)
     const char *const *message = user;
     const struct runtime_container_status *container = &rig_pod(the_rig, 1)->containers[0];
     return container->state == RUNTIME_CONTAINER_WAITING &&
-           strcmp(container->reason, "CreateContainerError") == 0 &&
+           string_equal(container->reason, "CreateContainerError") &&
            strstr(container->message, *message) != NULL;
 }
 

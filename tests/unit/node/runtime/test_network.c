@@ -647,7 +647,7 @@ static bool shows_redirect(struct rig *r, void *user)
 {
     const int i = *(int *)user;
     return rig_pod(r, 1)->status.ready == redirects[i].passes &&
-           strcmp(rig_pod(r, 1)->containers[0].message, redirects[i].message) == 0;
+           string_equal(rig_pod(r, 1)->containers[0].message, redirects[i].message);
 }
 
 /* The host listens on port 9999, which a redirect must not reach. */

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "exec/probe_worker.h"
 #include "rig.h"
 #include "runtime_internal.h"
@@ -18,18 +19,18 @@ static void misbehave(struct bytes setup, struct tcp_response *response, void *r
     const char *fault = chain->url.target + strlen("/?");
     struct probe_reply *reply = result;
     (void)tcp_response_read(response, &setup);
-    if (strcmp(fault, "crash") == 0)
+    if (string_equal(fault, "crash"))
         _exit(1);
-    if (strcmp(fault, "slow") == 0) {
+    if (string_equal(fault, "slow")) {
         usleep(TIMEOUT_S * 1100000);
         strcpy(reply->message, "late");
         return;
     }
     memset(reply, '/', sizeof(*reply));
     reply->tls = false;
-    reply->port = strcmp(fault, "loop") == 0 ? chain->url.port : 1;
-    if (strcmp(fault, "unterminated") != 0)
-        strcpy(reply->target, strcmp(fault, "loop") == 0 ? "/?loop" : "/\r\nInjected:");
+    reply->port = string_equal(fault, "loop") ? chain->url.port : 1;
+    if (!string_equal(fault, "unterminated"))
+        strcpy(reply->target, string_equal(fault, "loop") ? "/?loop" : "/\r\nInjected:");
 }
 
 static int serve(struct worker_task *task, struct error *error)

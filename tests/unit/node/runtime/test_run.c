@@ -66,7 +66,7 @@ START_TEST(output_is_kept)
     ck_assert_ptr_nonnull(strstr(text, "out\n"));
     ck_assert_ptr_nonnull(strstr(text, "err\n"));
     size_t length = strlen(text);
-    ck_assert(length > 10 && strcmp(text + length - 10, "no newline") == 0);
+    ck_assert(length > 10 && string_equal(text + length - 10, "no newline"));
     mem_free(text);
 }
 END_TEST

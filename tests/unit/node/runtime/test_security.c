@@ -120,7 +120,7 @@ START_TEST(confinement_checks)
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
     size_t length = strlen(text); /* Errors from the shell may come first. */
-    ck_assert_msg(length >= 3 && strcmp(text + length - 3, "ok\n") == 0, "%s\ngave \"%s\" %s",
+    ck_assert_msg(length >= 3 && string_equal(text + length - 3, "ok\n"), "%s\ngave \"%s\" %s",
                   checks[_i].script, text, rig_pod(&rig, 1)->containers[0].last.message);
     mem_free(text);
 }

@@ -81,7 +81,7 @@ static void expect_log(const char *expected)
 {
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
-    ck_assert_msg(strcmp(text, expected) == 0, "\"%s\", not \"%s\" %s", text, expected,
+    ck_assert_msg(string_equal(text, expected), "\"%s\", not \"%s\" %s", text, expected,
                   rig_pod(&rig, 1)->containers[0].last.message);
     mem_free(text);
 }
@@ -370,7 +370,7 @@ END_TEST
 static bool has_seen(struct rig *the_rig, void *user)
 {
     char *text = rig_log(the_rig, *(const unsigned *)user, "main");
-    bool seen = strcmp(text, "seen\n") == 0;
+    bool seen = string_equal(text, "seen\n");
     mem_free(text);
     return seen;
 }
@@ -716,7 +716,7 @@ END_TEST
 /* Replaces the C library's function, to write to a file at the worst moment. */
 int renameat2(int from_fd, const char *from, int to_fd, const char *to, unsigned flags)
 {
-    fd_auto_t fd = strcmp(from, "raced") == 0 ? openat(from_fd, from, O_WRONLY | O_CLOEXEC) : -1;
+    fd_auto_t fd = string_equal(from, "raced") ? openat(from_fd, from, O_WRONLY | O_CLOEXEC) : -1;
     (void)!write(fd, "mine", 4);
     return (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, flags);
 }

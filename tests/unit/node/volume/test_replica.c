@@ -392,7 +392,7 @@ START_TEST(a_replaced_volume_does_not_overwrite_the_replica)
     ck_assert_uint_eq(verified().digest, digest_of(VOLUME));
     ck_assert_uint_eq(digest_of("b/volumes/v-old-1/data"), old);
     volume_manifest_read("b", "v-old-1", &manifest);
-    ck_assert(manifest.stale && strcmp(manifest.pvc, PVC) == 0);
+    ck_assert(manifest.stale && string_equal(manifest.pvc, PVC));
 }
 END_TEST
 

@@ -131,16 +131,16 @@ static int attack(struct worker_task *task, struct error *error)
 static int misbehave(struct worker_task *task, struct error *error)
 {
     const char *how = (const char *)task->request.data;
-    if (strcmp(how, "crash") == 0) {
+    if (string_equal(how, "crash")) {
         (void)!write(STDERR_FILENO, "last\nwords", 10);
         _exit(1);
     }
-    if (strcmp(how, "hang") == 0)
+    if (string_equal(how, "hang"))
         sleep(600);
-    if (strcmp(how, "talk") == 0)
+    if (string_equal(how, "talk"))
         return worker_send(&task->channel, 1, "too long", 8, error);
     memset(error, 'x', sizeof(*error));
-    if (strcmp(how, "garble") == 0) {
+    if (string_equal(how, "garble")) {
         error->code = ERROR_IO;
         error->message[0] = '\033';
     }

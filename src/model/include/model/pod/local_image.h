@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/text.h"
 
 #define MODEL_LOCAL_IMAGE_PREFIX "localhost/"
 
