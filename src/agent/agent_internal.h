@@ -12,10 +12,10 @@
 #include "agent/agent.h"
 #include "api/host.h"
 #include "base/tree.h"
-#include "loop_stats.h"
 #include "model/decode/service_range.h"
 #include "seal/identity.h"
 #include "shoal/core.h"
+#include "src/agent/loop_stats.h"
 
 /* Work that a subsystem needs from one above it. */
 enum agent_work {

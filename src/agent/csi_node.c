@@ -1,27 +1,27 @@
-#include "csi_node.h"
+#include "src/agent/csi_node.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/labels.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/kubernetes.h"
 #include "model/validation/canonical.h"
-#include "network/pod_network.h"
-#include "pods/csi_volumes.h"
-#include "state/problems.h"
-#include "state/step.h"
-#include "state/submit.h"
-#include "volumes/pvc.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/network/pod_network.h"
+#include "src/agent/pods/csi_volumes.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/step.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/pvc.h"
 
 #define CSI_REVIEW_MS 2000
 /* The kubelet republishes whenever it syncs a pod, which is about as often. */

@@ -1,15 +1,15 @@
-#include "device_scan.h"
+#include "src/agent/device_scan.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
-#include "cluster/labels.h"
 #include "device/plugins.h"
-#include "jobs.h"
-#include "pods/pods.h"
-#include "podspec/devices.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/jobs.h"
+#include "src/agent/pods/pods.h"
+#include "src/agent/podspec/devices.h"
+#include "src/agent/state/problems.h"
 
 #define PROBLEM_REASON "DevicesUnavailable"
 /* Longer than the timeouts of the programs that a scan runs. Only the kernel can delay it more. */

@@ -1,4 +1,4 @@
-#include "faults.h"
+#include "src/agent/faults.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -6,14 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "model/node_health.h"
 #include "os/file.h"
-#include "pods/pods.h"
 #include "pool/pool.h"
 #include "runtime/health.h"
-#include "state/persistence.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/pods.h"
+#include "src/agent/state/persistence.h"
+#include "src/agent/state/problems.h"
 
 #define PROBE_BLOCK_BYTES 4096
 

@@ -1,4 +1,4 @@
-#include "host_info.h"
+#include "src/agent/host_info.h"
 
 #include <sched.h>
 #include <stdio.h>
@@ -8,14 +8,14 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
 #include "os/space.h"
-#include "podspec/devices.h"
 #include "runtime/huge_pages.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/devices.h"
 
 #define PODS_DEFAULT 250
 /* Memory reserved for the system and the agent: 5% of the total, within these bounds. */

@@ -1,4 +1,4 @@
-#include "host_settings.h"
+#include "src/agent/host_settings.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

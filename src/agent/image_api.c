@@ -1,21 +1,21 @@
-#include "image_api.h"
+#include "src/agent/image_api.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "builds/builds.h"
-#include "images/blob_server.h"
-#include "images/namespace_images.h"
-#include "images/prefetch.h"
-#include "images/prune.h"
-#include "images/pulls.h"
-#include "jobs.h"
 #include "model/object/upload_part.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/builds.h"
+#include "src/agent/images/blob_server.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/images/prefetch.h"
+#include "src/agent/images/prune.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/jobs.h"
 
 /* The client is paused while this much of its archive waits to be extracted. */
 #define QUEUED_BYTES_MAX ((size_t)1 << 20)

@@ -1,9 +1,9 @@
-#include "jobs.h"
+#include "src/agent/jobs.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "pool/pool.h"
-#include "state/crashes.h"
+#include "src/agent/state/crashes.h"
 
 /* A call to the event loop, stored on the calling thread's stack. */
 struct call {

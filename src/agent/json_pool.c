@@ -1,4 +1,4 @@
-#include "json_pool.h"
+#include "src/agent/json_pool.h"
 
 #include <jansson.h>
 #include <malloc.h>

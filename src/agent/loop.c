@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "src/agent/agent_internal.h"
 
 static uint64_t clock_us(clockid_t clock)
 {

@@ -1,4 +1,4 @@
-#include "loop_stats.h"
+#include "src/agent/loop_stats.h"
 
 #include <time.h>
 

@@ -1,14 +1,14 @@
-#include "metrics.h"
+#include "src/agent/metrics.h"
 
 #include <sys/resource.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
-#include "health.h"
-#include "host_info.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/health.h"
+#include "src/agent/host_info.h"
+#include "src/agent/volumes/capture_report.h"
+#include "src/agent/volumes/usage/monitor.h"
 #include "transport/net.h"
-#include "volumes/capture_report.h"
-#include "volumes/usage/monitor.h"
 
 typedef void (*counter_each)(void *user, const struct api_counter *counter);
 

@@ -1,4 +1,4 @@
-#include "service_manager.h"
+#include "src/agent/service_manager.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
+#include "src/agent/agent_internal.h"
 
 #define LOG_LINE_BYTES_MAX 1400
 

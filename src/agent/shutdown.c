@@ -1,14 +1,14 @@
-#include "shutdown.h"
+#include "src/agent/shutdown.h"
 
 #include <signal.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "ingress_proxy/drain.h"
 #include "shoal/shutdown.h"
 #include "shoal/volume_replicas.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/drain.h"
+#include "src/agent/state/step.h"
 #include "transport/net.h"
 
 #define SHUTDOWN_CHECK_MS 50

@@ -8,9 +8,9 @@
 #include "base/text.h"
 #include "csi/csi.h"
 #include "device/plugins.h"
-#include "network/pod_network.h"
-#include "pods/secret_dir.h"
 #include "runtime/purge.h"
+#include "src/agent/network/pod_network.h"
+#include "src/agent/pods/secret_dir.h"
 #include "volume/filesystem.h"
 
 /* The default terminationGracePeriodSeconds. */

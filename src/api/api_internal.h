@@ -7,10 +7,10 @@
 
 #include "api/api.h"
 #include "api/audit.h"
-#include "auth/roles.h"
-#include "changes/keyset.h"
 #include "model/kind.h"
 #include "model/object/owner.h"
+#include "src/api/auth/roles.h"
+#include "src/api/changes/keyset.h"
 
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);

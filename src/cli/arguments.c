@@ -1,4 +1,4 @@
-#include "arguments.h"
+#include "src/cli/arguments.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -6,13 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "arguments.h"
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
 #include "model/validation/suggest.h"
 #include "os/clock.h"
-#include "output/output.h"
+#include "src/cli/arguments.h"
+#include "src/cli/output/output.h"
 
 const struct cli_option cli_options_remote[] = {
     {.name = "kubeconfig",

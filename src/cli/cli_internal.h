@@ -3,7 +3,7 @@
 #define SHOAL_CLI_INTERNAL_H
 
 #include "cli/cli.h"
-#include "commands.h"
+#include "src/cli/commands.h"
 
 struct buf;
 struct cli_target;

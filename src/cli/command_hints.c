@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 static const struct {
     const char *word;

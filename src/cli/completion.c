@@ -3,11 +3,11 @@
  * names. */
 #include <string.h>
 
-#include "arguments.h"
 #include "base/buf.h"
 #include "base/text.h"
 #include "model/kind.h"
-#include "output/output.h"
+#include "src/cli/arguments.h"
+#include "src/cli/output/output.h"
 
 struct writer {
     const struct cli *cli;

@@ -1,14 +1,14 @@
-#include "confirm.h"
+#include "src/cli/confirm.h"
 
 #include <string.h>
 #include <strings.h>
 
-#include "arguments.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client/client.h"
 #include "model/object/harm.h"
-#include "output/output.h"
+#include "src/cli/arguments.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
 
 static int ask_user(struct cli *cli, struct error *error)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_CONFIRM_H
 #define SHOAL_CLI_CONFIRM_H
 
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* Makes the client ask before each request that the agent considers harmful (model/object/harm.h).
  * Does nothing for a command without CLI_OPTION_YES, and with --yes or --dry-run. */

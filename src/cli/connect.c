@@ -12,15 +12,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "arguments.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/catalog.h"
-#include "client/client.h"
-#include "client/kubeconfig_file.h"
-#include "confirm.h"
-#include "login/id_token.h"
+#include "src/cli/arguments.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/kubeconfig_file.h"
+#include "src/cli/confirm.h"
+#include "src/cli/login/id_token.h"
 
 struct cli_target {
     json_t *config; /* NULL unless the agent comes from a kubeconfig. */

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 #define FIRST_COLUMN   16 /* The width of the names in `shoal --help`. */
 #define SUMMARY_COLUMN 26 /* The same in the other lists. */

@@ -1,5 +1,4 @@
 cli_inc = include_directories('include')
-cli_private_inc = include_directories('.') # For tests/unit/cli.
 cli_lib = static_library('cli',
   combine ? units : files(
     'arguments.c',

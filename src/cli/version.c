@@ -1,7 +1,7 @@
 /* shoal version: prints the client and agent versions. */
 #include "base/json_text.h"
-#include "client/client.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
 
 static const struct cli_option options[] = {
     {.name = "client", .help = "Print only the client version, without contacting an agent"},

@@ -7,11 +7,11 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 #include "os/space.h"
 #include "registry/registry.h"
+#include "src/cmd/cmd_internal.h"
 #include "transport/net.h"
 #include "transport/resolve.h"
 

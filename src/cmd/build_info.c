@@ -18,9 +18,9 @@
 #include <zstd.h>
 
 #include "base/array.h"
-#include "cmd_internal.h"
+#include "src/cmd/cmd_internal.h"
 #ifdef SHOAL_STATIC
-#include "linked_packages.h"
+#include "src/cmd/linked_packages.h"
 #endif
 
 #define DOTTED_TEXT(major, minor, patch) #major "." #minor "." #patch

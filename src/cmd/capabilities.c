@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
-#include "cmd_internal.h"
+#include "src/cmd/cmd_internal.h"
 
 #define NAMED(capability) {capability, #capability}
 

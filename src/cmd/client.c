@@ -6,7 +6,7 @@
 #include <zlib.h>
 
 #include "base/array.h"
-#include "cmd_internal.h"
+#include "src/cmd/cmd_internal.h"
 
 #ifdef __APPLE__
 #define CLIENT_BUILD "client only, untested on macOS"

@@ -20,11 +20,11 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "network/host_address.h"
 #include "network/podnet.h"
 #include "os/sockaddr.h"
 #include "os/space.h"
+#include "src/cmd/cmd_internal.h"
 
 #define FREE_BYTES_MIN   ((uint64_t)2 << 30)
 #define KERNEL_MAJOR_MIN 5

@@ -7,9 +7,9 @@
 #include "base/architecture.h"
 #include "base/memory.h"
 #include "cli/run.h"
-#include "cmd_internal.h"
 #include "device/device.h"
-#include "doctor_gpu_script.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/doctor_gpu_script.h"
 
 #define GPU_RESOURCE "nvidia.com/gpu"
 

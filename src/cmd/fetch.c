@@ -1,5 +1,5 @@
-#include "cmd_internal.h"
 #include "http/client.h"
+#include "src/cmd/cmd_internal.h"
 
 #define FETCH_BYTES_MAX     ((size_t)1 << 20)
 #define FETCH_REDIRECTS_MAX 4

@@ -10,10 +10,10 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "firewalls.h"
 #include "network/podnet.h"
 #include "os/file.h"
 #include "os/program.h"
+#include "src/cmd/firewalls.h"
 
 #define ZONES_DIR    "/etc/firewalld/zones"
 #define POLICIES_DIR "/etc/firewalld/policies"

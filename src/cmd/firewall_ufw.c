@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "firewalls.h"
 #include "network/podnet.h"
 #include "os/file.h"
 #include "os/program.h"
+#include "src/cmd/firewalls.h"
 
 #define UFW_PROFILE     "/etc/ufw/applications.d/shoal"
 #define UFW_USER_RULES  "/etc/ufw/user.rules"

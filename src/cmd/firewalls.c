@@ -1,4 +1,4 @@
-#include "firewalls.h"
+#include "src/cmd/firewalls.h"
 
 #include <errno.h>
 #include <string.h>
@@ -9,10 +9,10 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "network/podnet.h"
 #include "os/file.h"
 #include "os/program.h"
+#include "src/cmd/cmd_internal.h"
 
 #define NETWORK_MANAGER_DIR  "/etc/NetworkManager/conf.d"
 #define NETWORK_MANAGER_FILE NETWORK_MANAGER_DIR "/90-shoal.conf"

@@ -4,7 +4,7 @@
 #define SHOAL_CMD_FIREWALLS_H
 
 #include "cli/cli.h"
-#include "installation.h"
+#include "src/cmd/installation.h"
 
 #define FIREWALL_PORTS_MAX 7
 

@@ -10,12 +10,12 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "cmd_internal.h"
-#include "firewalls.h"
-#include "installation.h"
 #include "os/program.h"
-#include "pods_service.h"
-#include "service.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/firewalls.h"
+#include "src/cmd/installation.h"
+#include "src/cmd/pods_service.h"
+#include "src/cmd/service.h"
 
 #define START_TIMEOUT_MS 15000
 #define PAUSE_MS         100

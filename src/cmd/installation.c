@@ -1,4 +1,4 @@
-#include "installation.h"
+#include "src/cmd/installation.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,8 +6,8 @@
 
 #include "agent/agent.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "os/file.h"
+#include "src/cmd/cmd_internal.h"
 
 bool agent_is_installed(void)
 {

@@ -6,11 +6,11 @@
 #include "agent/backup.h"
 #include "base/text.h"
 #include "build/builder.h"
-#include "cmd_internal.h"
 #include "ingress/api_proxy.h"
 #include "ingress/process.h"
-#include "installation.h"
 #include "runtime/shim.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/installation.h"
 
 /* An upgrade must not keep an installed agent from starting. Unless a removed option is among the
  * saved ones, it is an error. Returns the new `argc`. */

@@ -1,8 +1,8 @@
 /* Connects `shoal image push` to the registry client. */
 #include <unistd.h>
 
-#include "cmd_internal.h"
 #include "registry/registry.h"
+#include "src/cmd/cmd_internal.h"
 
 int image_push(const struct cli_push *push, struct buf *digest, struct error *error)
 {

@@ -8,9 +8,9 @@
 
 #include "agent/agent.h"
 #include "agent/uninstall.h"
-#include "cmd_internal.h"
-#include "installation.h"
 #include "os/file.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/installation.h"
 
 /* Returns a pidfd of the process at the other end of a Unix socket, or -1. */
 static int open_peer_process(int socket_fd)

@@ -6,8 +6,8 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/buf.h"
-#include "cmd_internal.h"
 #include "seal/random.h"
+#include "src/cmd/cmd_internal.h"
 #include "transport/token_file.h"
 
 #define TTL_DEFAULT_S (24 * 3600)

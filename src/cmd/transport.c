@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cmd_internal.h"
+#include "src/cmd/cmd_internal.h"
 
 int transport_create(uv_loop_t *loop, const struct cli_server *server,
                      struct cli_transport *ret_transport, struct error *error)

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "http/stream.h"
+#include "src/cmd/cmd_internal.h"
 
 #define READ_BYTES     ((size_t)64 << 10)
 #define WRITABLE_BYTES ((size_t)256 << 10)

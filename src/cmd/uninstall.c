@@ -11,10 +11,10 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "cmd_internal.h"
-#include "firewalls.h"
-#include "installation.h"
 #include "os/program.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/firewalls.h"
+#include "src/cmd/installation.h"
 
 /* The Debian package installs this unit, and the package manager removes it. */
 #define PACKAGED_UNIT "/lib/systemd/system/shoal.service"

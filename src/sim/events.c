@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 struct bytes sim_copy(struct bytes bytes)
 {

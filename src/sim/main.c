@@ -9,10 +9,10 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "queue/queue.h"
-#include "registers/trial.h"
-#include "scenario/script.h"
 #include "sim/sim.h"
+#include "src/sim/queue/queue.h"
+#include "src/sim/registers/trial.h"
+#include "src/sim/scenario/script.h"
 
 static const char usage[] =
     "Usage: shoal-sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"

@@ -1,5 +1,5 @@
 # A single-process benchmark. Run it with `meson test --benchmark`.
-benchmark('state', executable('bench-state', 'state.c', link_with: step_test_lib, include_directories: include_directories('../unit/core/step'),
+benchmark('state', executable('bench-state', 'state.c', link_with: step_test_lib,
     dependencies: [step_dep, check_dep, disk_dep], c_args: gnu_source, build_by_default: false), timeout: 600)
 # scripts/bench runs these programs.
 executable('bench-placement', 'placement.c', dependencies: controllers_dep)

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "network/podnet.h"
-#include "rig.h"
 #include "runtime/exec.h"
+#include "tests/unit/node/runtime/rig.h"
 
 #define TRIALS       100
 #define BURST_TRIALS 5

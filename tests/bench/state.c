@@ -18,8 +18,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "disk/disk.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define MEMBERS_COUNT 64
 #define REPLICAS      50

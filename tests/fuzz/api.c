@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

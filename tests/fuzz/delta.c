@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "dirtree/delta.h"
 #include "dirtree/dirtree.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

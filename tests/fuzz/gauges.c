@@ -1,6 +1,6 @@
 /* Fuzzes the parser of the Prometheus text that pods send. Checks that its result does not depend
  * on how the input is split into reads. */
-#include "scrapes/gauges.h"
+#include "src/agent/scrapes/gauges.h"
 #include "base/assert.h"
 
 static void read_gauges(struct bytes input, size_t split_bytes, struct gauges *gauges)

@@ -4,8 +4,8 @@
 
 #include "base/bytes.h"
 #include "grpc/session.h"
-#include "messages.h"
-#include "plugin_messages.h"
+#include "src/node/csi/messages.h"
+#include "src/node/device/plugin_messages.h"
 
 static int read_all(void *user, const char *method, struct bytes message, struct buf *response,
                     struct error *error)

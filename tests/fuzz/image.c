@@ -24,14 +24,14 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
-#include "format/config.h"
-#include "format/manifest.h"
 #include "image/digest.h"
 #include "image/store.h"
-#include "layer/layer.h"
 #include "os/file.h"
-#include "store/index.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/config.h"
+#include "src/node/image/format/manifest.h"
+#include "src/node/image/layer/layer.h"
+#include "src/node/image/store/index.h"
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);

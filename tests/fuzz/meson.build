@@ -8,7 +8,7 @@ foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_st
   objects_link_args += '-Wl,--wrap=' + function # objects_node.c defines the replacements.
 endforeach
 objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_node.c', 'objects_values.c'),
-  include_directories: include_directories('../../src/agent', '../../src/ingress'), link_args: objects_link_args,
+  link_args: objects_link_args,
   dependencies: [api_test_dep, agent_dep, transport_dep, disk_dep, runtime_dep, image_dep, registry_dep, network_dep, device_dep, ingress_dep,
                  dns_dep, http1_dep, routing_dep, service_values_dep, nl_dep])
 # Each row is: name, dependencies.
@@ -20,7 +20,7 @@ fuzz_harnesses = [
   ['stream', [seal_dep]],
   ['membership', [membership_dep, effect_dep]],
   ['image', [image_dep, image_private_dep, dirtree_dep, worker_threads_dep]],
-  ['registry', [registry_dep, registry_private_dep]],
+  ['registry', [registry_dep]],
   ['core', [step_dep]],
   ['store', [store_dep]],
   ['api', [api_test_dep]],
@@ -28,18 +28,18 @@ fuzz_harnesses = [
   ['dns', [dns_dep]],
   ['protobuf', [model_dep]],
   ['token', [api_dep, jansson_dep]],
-  ['oidc', [api_dep, jwt_dep, jansson_dep, declare_dependency(include_directories: include_directories('../../src/api'))]],
-  ['proxy', [ingress_dep, http1_dep, htpasswd_dep, declare_dependency(include_directories: include_directories('../../src/ingress'))]],
+  ['oidc', [api_dep, jwt_dep, jansson_dep]],
+  ['proxy', [ingress_dep, http1_dep, htpasswd_dep]],
   ['http1', [http1_dep, routing_dep]],
   ['proxy_protocol', [http1_dep]],
   ['path_probe', [network_dep]],
   ['dockerfile', [dockerfile_dep]],
-  ['tar', [tar_dep, tar_private_dep]],
-  ['delta', [dirtree_dep, dirtree_private_dep]],
+  ['tar', [tar_dep]],
+  ['delta', [dirtree_dep]],
   ['channels', [websocket_dep, spdy_dep]],
   ['repository', [repository_private_dep]],
-  ['grpc', [grpc_dep, device_dep, device_private_dep, csi_dep, csi_private_dep]],
-  ['gauges', [agent_dep, model_dep, declare_dependency(include_directories: include_directories('../../src/agent'))]],
+  ['grpc', [grpc_dep, device_dep, csi_dep]],
+  ['gauges', [agent_dep, model_dep]],
   ['seccomp_profile', [runtime_dep, runtime_private_dep]],
 ]
 replay_main = static_library('replay_main', 'replay_main.c', c_args: gnu_source)

@@ -6,7 +6,7 @@
  * The input is a YAML or JSON stream of steps, so any manifest is a valid input. A step is an
  * object to create or replace, unless its key "fuzz" names another entry of the table `actions`.
  * objects_mutate.c mutates the steps with the help of the schema. */
-#include "objects.h"
+#include "tests/fuzz/objects.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/prng.h"
 #include "model/schema/schema.h"
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 #define STEPS_MAX 16 /* Per input; longer scenarios are slow and rarely reach more code. */
 

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
-#include "objects.h"
+#include "tests/fuzz/objects.h"
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size_bytes, size_t size_bytes_max,
                                unsigned seed);

@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/model/validation/formats.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "objects.h"
+#include "src/model/validation/formats.h"
+#include "tests/fuzz/objects.h"
 
 /* Absent when the corpus is replayed without libFuzzer. */
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max) __attribute__((weak));

@@ -4,13 +4,13 @@
  * The input has four lines of JSON: the settings, a JWK Set, and a token's header and claims. */
 #include <string.h>
 
-#include "auth/oidc_claims.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "jwt/jwt.h"
+#include "src/api/auth/oidc_claims.h"
 
 #define NOW_WALL_MS UINT64_C(1800000000000)
 

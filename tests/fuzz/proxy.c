@@ -19,10 +19,10 @@
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
-#include "http/http.h"
-#include "http/password_worker.h"
 #include "http1/head.h"
 #include "ingress/feed.h"
+#include "src/ingress/http/http.h"
+#include "src/ingress/http/password_worker.h"
 
 #define CLIENTS_COUNT  2
 #define ENDS_COUNT     8

@@ -9,9 +9,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "challenge.h"
 #include "http1/response.h"
 #include "http1/url.h"
+#include "src/node/registry/challenge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -3,11 +3,11 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "format/json_scan.h"
-#include "format/key_file.h"
-#include "format/pack.h"
-#include "format/tree.h"
 #include "repository/s3.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/key_file.h"
+#include "src/node/repository/format/pack.h"
+#include "src/node/repository/format/tree.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,10 +1,10 @@
 /* Fuzzes custom seccomp profiles. Checks that any input is compiled or rejected, and that compiled
  * filters fit the kernel's limit. */
-#include "seccomp/localhost_profile.h"
+#include "src/node/runtime/seccomp/localhost_profile.h"
 
 #include <stdlib.h>
 
-#include "seccomp/default_profile.h"
+#include "src/node/runtime/seccomp/default_profile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)

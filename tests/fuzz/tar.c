@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "header.h"
+#include "src/format/tar/header.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

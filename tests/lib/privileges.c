@@ -1,4 +1,4 @@
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 
 #include <linux/capability.h>
 #include <stdio.h>

@@ -76,12 +76,11 @@ foreach name, options : {
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
-test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
-    include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)
+test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep]), suite: 'property', timeout: 120)
 test('sim/determinism', executable('test_sim_determinism', 'test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
 test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
-    include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)
+    c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)
 endforeach

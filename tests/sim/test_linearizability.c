@@ -1,5 +1,5 @@
 /* Tests that the linearizability checker accepts exactly the linearizable histories. */
-#include "registers/linearizability.h"
+#include "src/sim/registers/linearizability.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "scenario/script.h"
+#include "src/sim/scenario/script.h"
 
 static char path[] = "/tmp/shoal-scenario-XXXXXX";
 

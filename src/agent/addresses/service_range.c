@@ -1,10 +1,10 @@
-#include "addresses/service_range.h"
+#include "src/agent/addresses/service_range.h"
 
-#include "addresses/subnet.h"
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/assert.h"
 #include "network/podnet.h"
+#include "src/agent/addresses/subnet.h"
+#include "src/agent/agent_internal.h"
 
 #define RANGE_OFFSET_BYTES (SEAL_CLUSTER_ID_BYTES - MODEL_SERVICE_RANGE_ENCODED_BYTES)
 

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "addresses/subnet.h"
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
@@ -15,6 +13,8 @@
 #include "base/text.h"
 #include "network/podnet.h"
 #include "os/file.h"
+#include "src/agent/addresses/subnet.h"
+#include "src/agent/agent_internal.h"
 
 #define PREFIX_BITS 24
 /* Candidates to try in each range before accepting a subnet that conflicts with a host route. */

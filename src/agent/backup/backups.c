@@ -1,17 +1,17 @@
-#include "backups.h"
+#include "src/agent/backup/backups.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
-#include "backup_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "batch.h"
-#include "operations.h"
-#include "restore_labels.h"
-#include "state/problems.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/backup_internal.h"
+#include "src/agent/backup/batch.h"
+#include "src/agent/backup/operations.h"
+#include "src/agent/backup/restore_labels.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/submit.h"
 
 #define CHECK_MS 10000
 /* The same while a task is waiting for its turn. */

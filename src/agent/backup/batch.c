@@ -1,21 +1,21 @@
-#include "batch.h"
+#include "src/agent/backup/batch.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
-#include "backup_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/validation/canonical.h"
 #include "runtime/active_pods.h"
-#include "state/submit.h"
-#include "task.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/backup_internal.h"
+#include "src/agent/backup/task.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/capture_hooks.h"
+#include "src/agent/volumes/pvc.h"
 #include "volume/volume.h"
-#include "volumes/capture_hooks.h"
-#include "volumes/pvc.h"
 
 #define TASKS_MAX 16
 /* A volume's directory is created when its first pod starts. After this time, it is missing. */

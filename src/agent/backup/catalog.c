@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "operations.h"
 #include "shoal/backups.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/operations.h"
 
 /* The number of digits that `shoal backup list` and restic show. */
 #define ID_CHARS_MIN 8

@@ -1,11 +1,11 @@
 /* Changes the settings, after testing the storage and the password. */
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "model/encoding/json_slice.h"
-#include "operations.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/operations.h"
+#include "src/agent/state/submit.h"
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
 

@@ -1,12 +1,12 @@
-#include "confirm.h"
+#include "src/agent/backup/confirm.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
-#include "backup_internal.h"
 #include "effect/volume_request.h"
-#include "jobs.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/backup_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/submit.h"
 
 #define POLL_MS 50
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_BACKUP_CONFIRM_H
 #define SHOAL_AGENT_BACKUP_CONFIRM_H
 
-#include "task.h"
+#include "src/agent/backup/task.h"
 
 /* Returns true if a majority of the voters shows, during this call, that the task's volume is bound
  * to this node with the task's epoch. Call it on the task's thread. It may block for seconds. */

@@ -1,18 +1,14 @@
-#include "export.h"
+#include "src/agent/backup/export.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "alerts/alerts.h"
 #include "api/vault.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/labels.h"
-#include "images/loaded_images.h"
-#include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup_entry.h"
 #include "model/object/owner.h"
@@ -20,7 +16,11 @@
 #include "model/pipeline/pipeline.h"
 #include "model/validation/canonical.h"
 #include "shoal/backups.h"
-#include "volumes/pvc.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/images/loaded_images.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/pvc.h"
 
 /* Limits for one iteration of the event loop. */
 #define SLICE_OBJECTS_MAX 64

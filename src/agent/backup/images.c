@@ -1,4 +1,4 @@
-#include "images.h"
+#include "src/agent/backup/images.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -6,13 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
-#include "images/peer_source.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/peer_source.h"
 
 /* The layers that the image store allows, the configuration and the manifest. */
 #define BLOBS_MAX 258

@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_BACKUP_IMAGES_H
 #define SHOAL_AGENT_BACKUP_IMAGES_H
 
-#include "task.h"
+#include "src/agent/backup/task.h"
 
 /* Stores the `images` (export.h) that the listed repository lacks, and adds to `tags`. Sets
  * `warning` and continues if no node has an image. Call it from a job's thread. */

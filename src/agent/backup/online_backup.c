@@ -1,17 +1,17 @@
-#include "backup/online_backup.h"
+#include "src/agent/backup/online_backup.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
-#include "backup/offline_backup.h"
-#include "backup/operations.h"
-#include "backup_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "pool/pool.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/backup_internal.h"
+#include "src/agent/backup/offline_backup.h"
+#include "src/agent/backup/operations.h"
 
 struct backup {
     struct agent *agent;

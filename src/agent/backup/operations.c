@@ -1,16 +1,16 @@
-#include "operations.h"
+#include "src/agent/backup/operations.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
-#include "backup_internal.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "export.h"
-#include "jobs.h"
 #include "model/encoding/json_slice.h"
 #include "model/validation/canonical.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/backup_internal.h"
+#include "src/agent/backup/export.h"
+#include "src/agent/jobs.h"
 
 /* Each operation has a thread, and needs 32 MiB to derive a key. */
 #define OPERATIONS_MAX 4

@@ -19,7 +19,7 @@
 
 #include "api/host/backup.h"
 #include "model/kube/shoal.h"
-#include "target.h"
+#include "src/agent/backup/target.h"
 
 /* For `struct api_host_backup`. `context` is the agent. */
 int operation_open(void *context, const char *name, const json_t *request,

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "image/source.h"
-#include "images/loaded_images.h"
-#include "operations.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/operations.h"
+#include "src/agent/images/loaded_images.h"
 
 struct source {
     const struct target *target;

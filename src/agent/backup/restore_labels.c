@@ -1,15 +1,15 @@
-#include "restore_labels.h"
+#include "src/agent/backup/restore_labels.h"
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
-#include "cluster/labels.h"
 #include "model/encoding/json_parser.h"
 #include "model/kube/shoal.h"
 #include "model/object/backup_entry.h"
 #include "model/validation/node.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/state/submit.h"
 
 #define LABELS_AGE_MS_MAX (MODEL_BACKUP_NODE_DAYS_MAX * INT64_C(86400000))
 

@@ -1,17 +1,17 @@
 /* Restores a snapshot as the volume of a PVC that waits to adopt one. The volume appears only when
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-#include "operations.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/operations.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/volume_reservation.h"
 #include "volume/volume.h"
-#include "volumes/pvc.h"
-#include "volumes/pvc_storage.h"
-#include "volumes/volume_reservation.h"
 
 /* Adds the name and the manifest of the new volume to the operation. */
 static int prepare(struct operation *operation, struct error *error)

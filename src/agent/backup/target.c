@@ -1,4 +1,4 @@
-#include "target.h"
+#include "src/agent/backup/target.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent_internal.h"
 #include "api/vault.h"
 #include "base/address_scope.h"
 #include "base/array.h"
@@ -19,6 +18,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "pool/child.h"
+#include "src/agent/agent_internal.h"
 #include "volume/volume.h"
 
 /* ---- Settings */

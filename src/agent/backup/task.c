@@ -1,17 +1,17 @@
-#include "task.h"
+#include "src/agent/backup/task.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "confirm.h"
-#include "export.h"
-#include "images.h"
 #include "seal/random.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/backup/confirm.h"
+#include "src/agent/backup/export.h"
+#include "src/agent/backup/images.h"
 
 /* No snapshot has this ID, so a backup with this parent reads every file. */
 #define NO_PARENT "0000000000000000000000000000000000000000000000000000000000000000"

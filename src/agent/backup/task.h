@@ -3,8 +3,8 @@
 #define SHOAL_AGENT_BACKUP_TASK_H
 
 #include "shoal/backups.h"
-#include "target.h"
-#include "volumes/capture.h"
+#include "src/agent/backup/target.h"
+#include "src/agent/volumes/capture.h"
 
 struct backup_task {
     struct agent *agent;

@@ -1,4 +1,4 @@
-#include "build_deadlines.h"
+#include "src/agent/builds/build_deadlines.h"
 
 #define HOUR_MS ((uint64_t)3600 * 1000)
 /* A client connects as soon as it sees that its pod is running. */

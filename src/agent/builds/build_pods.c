@@ -2,16 +2,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "build_deadlines.h"
-#include "builds_internal.h"
 #include "model/pod/build_pod.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/build_deadlines.h"
+#include "src/agent/builds/builds_internal.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/submit.h"
 
 /* ---- Pods */
 

@@ -7,20 +7,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "build/builder.h"
-#include "builds_internal.h"
 #include "image/user_overlay.h"
-#include "images/fetch.h"
-#include "images/image_scope.h"
-#include "images/namespace_images.h"
-#include "jobs.h"
 #include "os/file.h"
-#include "podspec/pod_table.h"
 #include "runtime/join.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/builds_internal.h"
+#include "src/agent/images/fetch.h"
+#include "src/agent/images/image_scope.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/problems.h"
 
 /* ---- Starting */
 

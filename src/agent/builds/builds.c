@@ -6,22 +6,22 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "build_deadlines.h"
-#include "builds_internal.h"
-#include "images/pull_secrets.h"
-#include "images/sources/fetch_pod.h"
-#include "images/tenant_tags.h"
-#include "jobs.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/build_deadlines.h"
+#include "src/agent/builds/builds_internal.h"
+#include "src/agent/images/pull_secrets.h"
+#include "src/agent/images/sources/fetch_pod.h"
+#include "src/agent/images/tenant_tags.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/pod_table.h"
 
 #define READ_BYTES ((size_t)16 << 10)
 

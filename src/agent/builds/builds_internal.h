@@ -6,9 +6,9 @@
 #include <uv.h>
 
 #include "build/builder.h"
-#include "builds.h"
 #include "image/source.h"
-#include "podspec/podspec.h"
+#include "src/agent/builds/builds.h"
+#include "src/agent/podspec/podspec.h"
 
 enum build_state {
     BUILD_QUEUED,

@@ -8,16 +8,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "build/builder.h"
-#include "builds_internal.h"
 #include "dirtree/dirtree.h"
-#include "images/loaded_images.h"
 #include "model/kube/kubernetes.h"
 #include "os/space.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/builds_internal.h"
+#include "src/agent/images/loaded_images.h"
 
 #define CLUSTER_NAME    "_cluster"
 #define CACHE_BYTES_MAX ((uint64_t)10 << 30)

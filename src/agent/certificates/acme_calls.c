@@ -1,14 +1,14 @@
-#include "acme_calls.h"
+#include "src/agent/certificates/acme_calls.h"
 
 #include <stdatomic.h>
 
-#include "acme_worker.h"
-#include "agent_internal.h"
 #include "api/vault.h"
 #include "base/memory.h"
-#include "jobs.h"
-#include "record_worker.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/certificates/acme_worker.h"
+#include "src/agent/certificates/record_worker.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/step.h"
 
 /* A worker that has not reported this long after its own deadline is killed. */
 #define WORKER_GRACE_MS 5000

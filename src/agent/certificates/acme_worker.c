@@ -1,4 +1,4 @@
-#include "acme_worker.h"
+#include "src/agent/certificates/acme_worker.h"
 
 #include <signal.h>
 #include <sys/time.h>

@@ -1,4 +1,4 @@
-#include "record_worker.h"
+#include "src/agent/certificates/record_worker.h"
 
 #include <errno.h>
 #include <sodium.h>

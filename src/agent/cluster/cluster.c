@@ -1,13 +1,13 @@
-#include "cluster.h"
+#include "src/agent/cluster/cluster.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
-#include "cluster_internal.h"
-#include "keys/keys.h"
-#include "keys/purpose_keys.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/keys/purpose_keys.h"
+#include "src/agent/state/submit.h"
 
 void cluster_init(struct agent *agent)
 {

@@ -1,4 +1,4 @@
-#include "identity_check.h"
+#include "src/agent/cluster/identity_check.h"
 
 #include "shoal/identity.h"
 
@@ -6,17 +6,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster_internal.h"
 #include "disk/disk.h"
-#include "keys/keys.h"
-#include "keys/pod_vault.h"
 #include "seal/random.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/keys/pod_vault.h"
+#include "src/agent/state/step.h"
 #include "transport/net.h"
 
 /* Disk key that marks this data directory as a rejected copy, so that it cannot take over while the

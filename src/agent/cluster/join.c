@@ -1,14 +1,14 @@
-#include "join.h"
+#include "src/agent/cluster/join.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "keys/keys.h"
-#include "seeds.h"
-#include "service_manager.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/seeds.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/service_manager.h"
 #include "transport/net.h"
 
 #define REQUEST_INTERVAL_MS 500

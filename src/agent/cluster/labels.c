@@ -1,9 +1,8 @@
-#include "labels.h"
+#include "src/agent/cluster/labels.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/architecture.h"
 #include "base/array.h"
 #include "base/bytes.h"
@@ -11,7 +10,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -21,10 +19,12 @@
 #include "model/patch/patch.h"
 #include "model/pod/qos.h"
 #include "model/validation/node.h"
-#include "podspec/devices.h"
 #include "runtime/runtime.h"
-#include "state/persistence.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/podspec/devices.h"
+#include "src/agent/state/persistence.h"
+#include "src/agent/state/step.h"
 
 /* The DISK_META key under which users' changes and the labels of GPUs are stored as JSON. */
 #define LABELS_KEY "marks"

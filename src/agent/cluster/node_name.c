@@ -1,4 +1,4 @@
-#include "node_name.h"
+#include "src/agent/cluster/node_name.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,14 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster_internal.h"
 #include "disk/disk.h"
-#include "labels.h"
 #include "model/object/first_name.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/cluster/labels.h"
 
 #define RECORD_ARENA_BYTES_MAX ((size_t)1 << 20)
 

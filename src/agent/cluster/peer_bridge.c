@@ -1,11 +1,11 @@
-#include "peer_bridge.h"
+#include "src/agent/cluster/peer_bridge.h"
 
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "src/agent/agent_internal.h"
 #include "transport/tunnel.h"
 
 #define READ_BYTES 4096 /* Read buffer size; small because requests are short. */

@@ -1,4 +1,4 @@
-#include "peer_file.h"
+#include "src/agent/cluster/peer_file.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "agent/uninstall.h"
-#include "agent_internal.h"
 #include "base/text.h"
 #include "disk/disk.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
 #include "transport/net.h"
 
 #define LEFT_LINE      "left\n"

@@ -1,11 +1,11 @@
-#include "peer_request.h"
+#include "src/agent/cluster/peer_request.h"
 
 #include <jansson.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "model/encoding/json_field.h"
-#include "peer_bridge.h"
+#include "src/agent/cluster/peer_bridge.h"
 
 /* Maximum size of an error response. */
 #define ERROR_BYTES_MAX 4096

@@ -4,7 +4,7 @@
 
 #include "api/peer_target.h"
 #include "http/client.h"
-#include "jobs.h"
+#include "src/agent/jobs.h"
 
 /* Sends an anonymous GET. Any status but 200 fails with ERROR_NOT_FOUND and the response's message.
  * Fails with ERROR_INVALID if the target is invalid or too long. */

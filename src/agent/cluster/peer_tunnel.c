@@ -1,9 +1,9 @@
-#include "peer_tunnel.h"
+#include "src/agent/cluster/peer_tunnel.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
+#include "src/agent/agent_internal.h"
 #include "transport/tunnel.h"
 
 struct peer {

@@ -1,9 +1,9 @@
-#include "seeds.h"
+#include "src/agent/cluster/seeds.h"
 
-#include "agent_internal.h"
-#include "cluster_internal.h"
-#include "peer_file.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/cluster/peer_file.h"
+#include "src/agent/state/step.h"
 #include "transport/net.h"
 #include "transport/resolve.h"
 

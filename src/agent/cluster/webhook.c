@@ -1,10 +1,10 @@
-#include "webhook.h"
+#include "src/agent/cluster/webhook.h"
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http/client.h"
-#include "jobs.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
 
 #define IDLE_TIMEOUT_MS 10000
 

@@ -1,4 +1,4 @@
-#include "blob_proofs.h"
+#include "src/agent/images/blob_proofs.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
-#include "image_scope.h"
 #include "seal/digest.h"
+#include "src/agent/images/image_scope.h"
 
 #define REMEMBERED_PROOFS_MAX 8192
 

@@ -1,6 +1,6 @@
 /* Serves image blobs to peers: from the store, from a pull in progress, or from the registry if
  * this node was chosen to fetch them. */
-#include "blob_server.h"
+#include "src/agent/images/blob_server.h"
 
 #include <bsd/sys/queue.h>
 #include <errno.h>
@@ -11,23 +11,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "blob_proofs.h"
 #include "image/tree.h"
-#include "images_internal.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
-#include "namespace_images.h"
 #include "os/file.h"
-#include "pull_secrets.h"
-#include "pulls.h"
 #include "registry/registry.h"
 #include "runtime/root.h"
-#include "sources/copies.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/blob_proofs.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/images/pull_secrets.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/images/sources/copies.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/step.h"
 
 /* Maximum concurrent registry fetches for peers. At the limit, peers try the next node. */
 #define FETCHES_MAX 8

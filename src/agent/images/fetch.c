@@ -1,18 +1,18 @@
-#include "fetch.h"
+#include "src/agent/images/fetch.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "image/repair.h"
-#include "image_scope.h"
-#include "images_internal.h"
 #include "model/pod/build_pod.h"
-#include "pause_image.h"
-#include "pull_secrets.h"
 #include "registry/registry.h"
-#include "sources/receive.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/image_scope.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/pause_image.h"
+#include "src/agent/images/pull_secrets.h"
+#include "src/agent/images/sources/receive.h"
 
 bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b)
 {

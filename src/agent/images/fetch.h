@@ -2,8 +2,8 @@
 #ifndef SHOAL_AGENT_IMAGES_FETCH_H
 #define SHOAL_AGENT_IMAGES_FETCH_H
 
-#include "loaded_images.h"
-#include "peer_source.h"
+#include "src/agent/images/loaded_images.h"
+#include "src/agent/images/peer_source.h"
 
 /* The image to fetch, and where it may come from. */
 struct fetch_request {

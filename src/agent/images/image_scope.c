@@ -1,4 +1,4 @@
-#include "image_scope.h"
+#include "src/agent/images/image_scope.h"
 
 #include <dirent.h>
 #include <errno.h>

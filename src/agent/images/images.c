@@ -1,15 +1,15 @@
-#include "images.h"
+#include "src/agent/images/images.h"
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "blob_proofs.h"
-#include "blob_server.h"
-#include "images_internal.h"
-#include "prefetch.h"
-#include "pulls.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/blob_proofs.h"
+#include "src/agent/images/blob_server.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/prefetch.h"
+#include "src/agent/images/pulls.h"
 
 void images_init(struct agent *agent)
 {

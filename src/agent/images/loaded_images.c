@@ -1,4 +1,4 @@
-#include "loaded_images.h"
+#include "src/agent/images/loaded_images.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -7,7 +7,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "agent_internal.h"
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -15,17 +14,18 @@
 #include "base/text.h"
 #include "image/digest.h"
 #include "image/namespace.h"
-#include "images_internal.h"
-#include "jobs.h"
 #include "model/kube/shoal.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
-#include "peer_source.h"
-#include "pulls.h"
-#include "ranking.h"
 #include "shoal/quarantine.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/peer_source.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/images/ranking.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/submit.h"
 
 /* Key prefix of LoadedImage objects, one per image name. */
 #define KEY_PREFIX "images.shoal.dev//"

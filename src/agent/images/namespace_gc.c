@@ -3,18 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "image/store.h"
-#include "images_internal.h"
 #include "model/kind.h"
 #include "model/object/namespace.h"
-#include "namespace_images.h"
-#include "prune.h"
-#include "ranking.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/images/prune.h"
+#include "src/agent/images/ranking.h"
 
 #define OBJECTS_INTERVAL_MS 60000
 /* An image keeps its object for this long, because its tag or its workload may be on the way. */

@@ -1,15 +1,15 @@
-#include "namespace_images.h"
+#include "src/agent/images/namespace_images.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/sharing.h"
-#include "image_scope.h"
 #include "model/pod/build_pod.h"
 #include "model/pod/local_image.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/image_scope.h"
 
 /* ---- Tags */
 

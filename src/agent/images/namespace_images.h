@@ -8,7 +8,7 @@
 
 #include "api/host/images.h"
 #include "image/namespace.h"
-#include "loaded_images.h"
+#include "src/agent/images/loaded_images.h"
 
 /* Limits for one namespace. A layer counts once for each image that has it. */
 #define NAMESPACE_IMAGES_COUNT_MAX 100

@@ -1,11 +1,10 @@
-#include "pause_image.h"
+#include "src/agent/images/pause_image.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/architecture.h"
 #include "base/text.h"
 #include "image/archive.h"
@@ -13,6 +12,7 @@
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "runtime/join.h"
+#include "src/agent/agent_internal.h"
 
 static int write_files(int dir_fd, struct error *error)
 {

@@ -1,20 +1,20 @@
-#include "peer_source.h"
+#include "src/agent/images/peer_source.h"
 
 #include <jansson.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/host/images.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "blob_proofs.h"
-#include "cluster/peer_request.h"
 #include "image/digest.h"
-#include "ranking.h"
-#include "stripes.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_request.h"
+#include "src/agent/images/blob_proofs.h"
+#include "src/agent/images/ranking.h"
+#include "src/agent/images/stripes.h"
 
 /* Number of nodes that may fetch a blob from the registry. Three allow for two failures. */
 #define COORDINATORS_MAX 3

@@ -8,8 +8,8 @@
 #include <stdatomic.h>
 
 #include "image/source.h"
-#include "jobs.h"
-#include "loaded_images.h"
+#include "src/agent/images/loaded_images.h"
+#include "src/agent/jobs.h"
 
 /* Progress that the event loop reads. */
 struct peers_progress {

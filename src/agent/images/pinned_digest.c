@@ -1,16 +1,16 @@
-#include "pinned_digest.h"
+#include "src/agent/images/pinned_digest.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "image/store.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
-#include "podspec/pod_table.h"
 #include "shoal/successors.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/pod_table.h"
 
 struct search {
     const struct wire_assignment *own;

@@ -1,19 +1,19 @@
 /* Alternates between scanning the cluster for images to prefetch, and running one job at a time
  * that fetches, removes or adopts an image. */
-#include "prefetch.h"
+#include "src/agent/images/prefetch.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/backoff.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "images_internal.h"
 #include "os/space.h"
-#include "prefetch_list.h"
-#include "pulls.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/prefetch_list.h"
+#include "src/agent/images/pulls.h"
 
 /* The timer's interval during a scan or a job, and otherwise. */
 #define BUSY_MS 100

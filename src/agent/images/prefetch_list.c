@@ -1,16 +1,16 @@
-#include "prefetch_list.h"
+#include "src/agent/images/prefetch_list.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "image_scope.h"
-#include "namespace_images.h"
-#include "pinned_digest.h"
-#include "pull_secrets.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/image_scope.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/images/pinned_digest.h"
+#include "src/agent/images/pull_secrets.h"
 
 /* Limits on the list. Further images are not prefetched. */
 #define IMAGES_MAX           512

@@ -2,9 +2,9 @@
 #ifndef SHOAL_AGENT_IMAGES_PREFETCH_LIST_H
 #define SHOAL_AGENT_IMAGES_PREFETCH_LIST_H
 
-#include "fetch.h"
-#include "prefetch_plan.h"
 #include "shoal/successors.h"
+#include "src/agent/images/fetch.h"
+#include "src/agent/images/prefetch_plan.h"
 
 /* A zeroed struct is an empty list. */
 struct prefetch_list {

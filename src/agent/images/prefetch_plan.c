@@ -1,4 +1,4 @@
-#include "prefetch_plan.h"
+#include "src/agent/images/prefetch_plan.h"
 
 #include "base/memory.h"
 

@@ -1,17 +1,17 @@
-#include "prune.h"
+#include "src/agent/images/prune.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "image/store.h"
-#include "images_internal.h"
-#include "jobs.h"
-#include "loaded_images.h"
 #include "os/space.h"
-#include "prefetch.h"
-#include "pulls.h"
 #include "shoal/quarantine.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/loaded_images.h"
+#include "src/agent/images/prefetch.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/jobs.h"
 
 /* Minimum interval between automatic prunes. Each prune removes every unused image. */
 #define PAUSE_MS 60000

@@ -1,13 +1,13 @@
 /* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
-#include "agent_internal.h"
 #include "api/host/images.h"
 #include "base/memory.h"
 #include "image/shared_digest.h"
-#include "image_scope.h"
-#include "images_internal.h"
-#include "namespace_images.h"
-#include "pull_secrets.h"
-#include "pulls.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/image_scope.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/namespace_images.h"
+#include "src/agent/images/pull_secrets.h"
+#include "src/agent/images/pulls.h"
 
 #define CHECK_MS 200
 

@@ -1,15 +1,15 @@
-#include "pull_secrets.h"
+#include "src/agent/images/pull_secrets.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/base64.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/kind.h"
-#include "podspec/objects.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/objects.h"
 
 /* Maximum size of a Docker config file; enough for 50 registries with very long tokens. */
 #define CONFIG_BYTES_MAX ((size_t)256 << 10)

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
@@ -14,17 +13,18 @@
 #include "base/share.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "fetch.h"
 #include "image/namespace.h"
 #include "image/repair.h"
-#include "images_internal.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
-#include "podspec/pod_table.h"
 #include "pool/pool.h"
-#include "pulls.h"
-#include "sources/copies.h"
-#include "sources/receive.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/fetch.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/images/sources/copies.h"
+#include "src/agent/images/sources/receive.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/pod_table.h"
 
 /* Interval between progress reports. Each report is gossiped to every node. */
 #define TICK_MS 2000

@@ -3,10 +3,10 @@
 #define SHOAL_AGENT_IMAGES_PULLS_H
 
 #include "api/host/images.h"
-#include "fetch.h"
 #include "image/image.h"
-#include "loaded_images.h"
 #include "runtime/pod.h"
+#include "src/agent/images/fetch.h"
+#include "src/agent/images/loaded_images.h"
 
 struct agent_pod;
 

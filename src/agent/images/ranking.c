@@ -1,4 +1,4 @@
-#include "ranking.h"
+#include "src/agent/images/ranking.h"
 
 #include <string.h>
 

@@ -1,15 +1,15 @@
 /* Checks the layers of stored images in the background, and repairs them (docs/adr/0268). */
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fetch.h"
 #include "image/repair.h"
 #include "image/shared_digest.h"
-#include "images.h"
-#include "images_internal.h"
-#include "jobs.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/fetch.h"
+#include "src/agent/images/images.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/jobs.h"
 
 #define SCRUB_FIRST_MS ((uint64_t)3600 * 1000)
 #define SCRUB_ALL_MS   (24 * SCRUB_FIRST_MS)

@@ -1,7 +1,7 @@
-#include "stripes.h"
+#include "src/agent/images/stripes.h"
 
 #include "api/host/images.h"
-#include "cluster/peer_request.h"
+#include "src/agent/cluster/peer_request.h"
 
 /* Less than this is not worth the additional requests. */
 #define REST_BYTES_MIN ((uint64_t)64 << 20)

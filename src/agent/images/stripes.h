@@ -6,7 +6,7 @@
 
 #include "http/client.h"
 #include "image/source.h"
-#include "jobs.h"
+#include "src/agent/jobs.h"
 
 /* Four peers are faster than the receiver can unpack, unless their links are very slow. */
 #define STRIPES_PEERS_MAX 4

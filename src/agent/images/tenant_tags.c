@@ -1,12 +1,12 @@
-#include "tenant_tags.h"
+#include "src/agent/images/tenant_tags.h"
 
-#include "agent_internal.h"
 #include "api/tenants.h"
 #include "base/bytes.h"
-#include "image_scope.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
-#include "podspec/podspec.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/image_scope.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/podspec/podspec.h"
 
 bool tenant_tags_are_barred(struct agent *agent, const struct agent_pod *pod,
                             const struct model_pod *spec)

@@ -1,18 +1,18 @@
-#include "dns_entries.h"
+#include "src/agent/ingress_proxy/dns_entries.h"
 
 #include <fcntl.h>
 #include <string.h>
 
 #include <sys/utsname.h>
 
-#include "agent_internal.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "ingress/feed.h"
 #include "model/decode/pod.h"
 #include "os/file.h"
-#include "podspec/pod_table.h"
-#include "service_entries.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/podspec/pod_table.h"
 
 #define RESOLVER_PATH      "/etc/resolv.conf"
 #define RESOLVER_BYTES_MAX ((size_t)64 << 10)

@@ -1,13 +1,13 @@
-#include "drain.h"
+#include "src/agent/ingress_proxy/drain.h"
 
 #include <poll.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "ingress_proxy.h"
-#include "network/floating.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/ingress_proxy.h"
+#include "src/agent/network/floating.h"
 
 /* Maximum drain time, equal to a pod's default grace period. Any remaining WebSockets are then
  * closed. */

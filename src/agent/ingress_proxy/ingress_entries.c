@@ -1,18 +1,18 @@
-#include "ingress_entries.h"
+#include "src/agent/ingress_proxy/ingress_entries.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/ingress.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "service/ingress.h"
-#include "service_entries.h"
 #include "shoal/autoscaling.h"
 #include "shoal/certificates.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/service_entries.h"
 #include "tls/certificate.h"
 
 /* An admitted Ingress and up to 32 KiB of certificates or users must fit in one frame. */

@@ -1,11 +1,10 @@
-#include "ingress_proxy.h"
+#include "src/agent/ingress_proxy/ingress_proxy.h"
 
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/api_service.h"
 #include "api/ingress.h"
 #include "base/assert.h"
@@ -14,31 +13,32 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "dns_entries.h"
-#include "drain.h"
 #include "effect/canary_errors.h"
 #include "ingress/feed.h"
-#include "ingress_entries.h"
-#include "keys/keys.h"
-#include "limit_entries.h"
 #include "model/decode/ingress.h"
 #include "model/kube/shoal.h"
 #include "model/validation/name.h"
 #include "network/dns_port.h"
 #include "network/podnet.h"
 #include "network/ports.h"
-#include "network/services.h"
-#include "podspec/pod_table.h"
-#include "request_rates.h"
 #include "runtime/runtime.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
 #include "service/port_requests.h"
-#include "service_entries.h"
 #include "shoal/quarantine.h"
-#include "state/problems.h"
-#include "state/step.h"
-#include "table_cache.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/dns_entries.h"
+#include "src/agent/ingress_proxy/drain.h"
+#include "src/agent/ingress_proxy/ingress_entries.h"
+#include "src/agent/ingress_proxy/limit_entries.h"
+#include "src/agent/ingress_proxy/request_rates.h"
+#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/table_cache.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/network/services.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/step.h"
 
 /* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
 #define ITERATION_US     2000

@@ -5,7 +5,7 @@
 
 #include "api/host/ingress.h"
 #include "model/kind.h"
-#include "request_counts.h"
+#include "src/agent/ingress_proxy/request_counts.h"
 
 struct agent;
 

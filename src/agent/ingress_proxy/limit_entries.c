@@ -1,10 +1,9 @@
-#include "limit_entries.h"
+#include "src/agent/ingress_proxy/limit_entries.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "addresses/subnet.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -15,7 +14,8 @@
 #include "model/kube/shoal.h"
 #include "model/object/concurrency.h"
 #include "seal/at_rest.h"
-#include "service_entries.h"
+#include "src/agent/addresses/subnet.h"
+#include "src/agent/ingress_proxy/service_entries.h"
 
 /* Returns 0 if the Service has no valid limit. */
 static uint32_t request_limit_of(const struct core *core, const struct service *service)

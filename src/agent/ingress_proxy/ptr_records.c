@@ -1,4 +1,4 @@
-#include "ptr_records.h"
+#include "src/agent/ingress_proxy/ptr_records.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "request_counts.h"
+#include "src/agent/ingress_proxy/request_counts.h"
 
 #include <string.h>
 

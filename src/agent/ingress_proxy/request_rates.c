@@ -1,4 +1,4 @@
-#include "request_rates.h"
+#include "src/agent/ingress_proxy/request_rates.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "model/kind.h"
-#include "state/step.h"
+#include "src/agent/state/step.h"
 
 /* `name` has the form "namespace/name". */
 static void add_rate(struct request_rates *rates, enum model_kind kind, const char *name,

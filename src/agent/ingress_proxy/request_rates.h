@@ -2,8 +2,8 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_REQUEST_RATES_H
 #define SHOAL_AGENT_INGRESS_PROXY_REQUEST_RATES_H
 
-#include "agent_internal.h"
-#include "request_counts.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/request_counts.h"
 #include "wire/wire.h"
 
 struct agent;

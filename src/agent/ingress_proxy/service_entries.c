@@ -1,4 +1,4 @@
-#include "service_entries.h"
+#include "src/agent/ingress_proxy/service_entries.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "table_cache.h"
+#include "src/agent/ingress_proxy/table_cache.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
-#include "ptr_records.h"
+#include "src/agent/ingress_proxy/ptr_records.h"
 
 struct object {
     RB_ENTRY(object) node;

@@ -1,4 +1,4 @@
-#include "keys/key_ring_file.h"
+#include "src/agent/keys/key_ring_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

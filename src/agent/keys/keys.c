@@ -1,19 +1,19 @@
-#include "keys/keys.h"
+#include "src/agent/keys/keys.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "addresses/service_range.h"
-#include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "keys/key_ring_file.h"
-#include "keys_internal.h"
 #include "seal/random.h"
+#include "src/agent/addresses/service_range.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/keys/key_ring_file.h"
+#include "src/agent/keys/keys_internal.h"
 #include "transport/net.h"
 #include "transport/token_file.h"
 

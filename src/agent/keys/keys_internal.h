@@ -1,7 +1,7 @@
 #ifndef SHOAL_AGENT_KEYS_INTERNAL_H
 #define SHOAL_AGENT_KEYS_INTERNAL_H
 
-#include "keys/keys.h"
+#include "src/agent/keys/keys.h"
 
 /* The keys for one purpose, with the active key first. */
 struct agent_secrets {

@@ -1,9 +1,9 @@
-#include "keys/pod_vault.h"
+#include "src/agent/keys/pod_vault.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "seal/at_rest.h"
+#include "src/agent/agent_internal.h"
 
 /* Derives the encryption key for pod descriptions from the node key, since only this node reads
  * them. Cluster key rotation does not affect it. */

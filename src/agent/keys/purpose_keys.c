@@ -1,9 +1,9 @@
-#include "keys/purpose_keys.h"
+#include "src/agent/keys/purpose_keys.h"
 
-#include "agent_internal.h"
 #include "base/assert.h"
-#include "keys/keys.h"
-#include "keys_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/keys/keys_internal.h"
 
 bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint64_t fingerprint,
                  struct wire_ring_key *ret_key)

@@ -1,6 +1,6 @@
 /* The proxy may be compromised. The agent takes no descriptors from it, never blocks on a socket
  * that it shares with it, and treats each channel as an unauthenticated client. */
-#include "api_child.h"
+#include "src/agent/listeners/api_child.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,11 +13,11 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connections.h"
 #include "ingress/api_proxy.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/connections.h"
 
 /* Minimum time between proxy starts, so that a crash loop uses little CPU. */
 #define RESTART_MS 1000

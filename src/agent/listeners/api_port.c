@@ -1,13 +1,11 @@
-#include "api_port.h"
+#include "src/agent/listeners/api_port.h"
 
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
 #include "api/token.h"
-#include "api_child.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/big_endian.h"
@@ -15,15 +13,17 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "ingress/api_proxy.h"
-#include "listeners_internal.h"
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
 #include "model/kube/shoal.h"
 #include "network/floating_addresses.h"
-#include "network/node_address.h"
 #include "os/sockaddr.h"
 #include "shoal/authority_keys.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/api_child.h"
+#include "src/agent/listeners/listeners_internal.h"
+#include "src/agent/network/node_address.h"
+#include "src/agent/state/problems.h"
 #include "tls/authority.h"
 #include "transport/net.h"
 

@@ -1,4 +1,4 @@
-#include "audit_log.h"
+#include "src/agent/listeners/audit_log.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -10,16 +10,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/audit.h"
-#include "audit_shares.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "listeners_internal.h"
 #include "os/file.h"
 #include "pool/pool.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/audit_shares.h"
+#include "src/agent/listeners/listeners_internal.h"
+#include "src/agent/state/problems.h"
 
 #define AUDIT_POLICY_BYTES_MAX  ((size_t)256 << 10)
 #define AUDIT_WAITING_BYTES_MAX ((size_t)4 << 20)

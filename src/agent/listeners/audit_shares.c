@@ -1,5 +1,5 @@
 /* `shares` maps groups to clients to bytes: first those in use, and then those to discard. */
-#include "audit_shares.h"
+#include "src/agent/listeners/audit_shares.h"
 
 #include <stdio.h>
 #include <string.h>

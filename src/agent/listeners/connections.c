@@ -1,4 +1,4 @@
-#include "connections.h"
+#include "src/agent/listeners/connections.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -6,16 +6,16 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
-#include "api_port.h"
-#include "audit_log.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "listeners_internal.h"
-#include "network/services.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/api_port.h"
+#include "src/agent/listeners/audit_log.h"
+#include "src/agent/listeners/listeners_internal.h"
+#include "src/agent/network/services.h"
+#include "src/agent/state/step.h"
 #include "transport/tunnel.h"
 
 /* Interval between checks of whether the API may start accepting clients. */

@@ -2,11 +2,11 @@
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "os/program.h"
-#include "pod_network.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/pod_network.h"
 
 /* iptables-legacy has a global lock. */
 #define IPTABLES       "iptables --wait 5 "

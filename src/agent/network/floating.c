@@ -1,18 +1,18 @@
-#include "floating.h"
+#include "src/agent/network/floating.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/floating.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "floating_holder.h"
-#include "network_internal.h"
 #include "pool/pool.h"
-#include "services.h"
 #include "shoal/coordinator.h"
-#include "state/problems.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/floating_holder.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/services.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/step.h"
 
 /* Delay that batches changes. */
 #define GATHER_MS 10

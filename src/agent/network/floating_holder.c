@@ -1,16 +1,16 @@
-#include "floating_holder.h"
+#include "src/agent/network/floating_holder.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "floating.h"
 #include "model/decode/address_pool.h"
 #include "os/file.h"
 #include "pool/pool.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/floating.h"
+#include "src/agent/state/problems.h"
 
 /* Packets to read at once: enough for a response to the probe for every address. */
 #define PACKETS_MAX (2 * MODEL_POOL_ADDRESSES_MAX)

@@ -1,15 +1,15 @@
-#include "held_connections.h"
+#include "src/agent/network/held_connections.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "os/file.h"
 #include "shoal/autoscaling.h"
+#include "src/agent/agent_internal.h"
 
 /* A connection beyond these limits is not lost, but waits for its next retransmission. */
 #define HELD_PER_CLIENT_MAX 128

@@ -1,18 +1,18 @@
 /* A job resolves the name, connects and verifies the certificate, which can block or take long. The
  * event loop then takes over the connection. */
-#include "https.h"
+#include "src/agent/network/https.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http/stream.h"
-#include "jobs.h"
-#include "outbound.h"
 #include "seal/digest.h"
 #include "shoal/authority_keys.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/network/outbound.h"
 #include "tls/authority.h"
 
 /* For each step of connecting. */

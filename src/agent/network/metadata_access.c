@@ -1,14 +1,14 @@
-#include "metadata_access.h"
+#include "src/agent/network/metadata_access.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/share.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
 #include "network/metadata.h"
-#include "network_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/network_internal.h"
 
 #define NAMESPACE_KEY_PREFIX "namespaces//"
 #define METADATA_LABEL       "shoal.dev/metadata-service"

@@ -1,4 +1,4 @@
-#include "net_check.h"
+#include "src/agent/network/net_check.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -6,17 +6,17 @@
 
 #include <arpa/inet.h>
 
-#include "agent_internal.h"
 #include "api/api_service.h"
 #include "base/arena.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "net_probes.h"
 #include "os/file.h"
-#include "peer_paths.h"
 #include "runtime/runtime.h"
 #include "service/service.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/net_probes.h"
+#include "src/agent/network/peer_paths.h"
 
 /* Maximum nodes and Services to probe. In a large cluster, a sample is enough. */
 #define MEMBERS_MAX  256

@@ -1,21 +1,21 @@
-#include "net_probes.h"
+#include "src/agent/network/net_probes.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dns/message.h"
-#include "network_internal.h"
 #include "os/file.h"
-#include "peer_paths.h"
 #include "pool/pool.h"
-#include "services.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/peer_paths.h"
+#include "src/agent/network/services.h"
 
 /* Time limit for a batch. It bounds the wait of a client that checks all nodes. */
 #define RESPONSE_MS_MAX 1000

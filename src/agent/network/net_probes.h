@@ -2,9 +2,9 @@
 #ifndef SHOAL_AGENT_NETWORK_NET_PROBES_H
 #define SHOAL_AGENT_NETWORK_NET_PROBES_H
 
-#include "ingress_proxy/service_entries.h"
 #include "network/firewall_advice.h"
 #include "network/path_probe.h"
+#include "src/agent/ingress_proxy/service_entries.h"
 
 struct agent;
 

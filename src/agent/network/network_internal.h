@@ -3,7 +3,7 @@
 
 #include <jansson.h>
 
-#include "addresses/subnet.h"
+#include "src/agent/addresses/subnet.h"
 
 /* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
 #define SERVICES_STEPS_PER_ITERATION 500

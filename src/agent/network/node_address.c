@@ -1,20 +1,20 @@
-#include "node_address.h"
+#include "src/agent/network/node_address.h"
 
 #include <arpa/inet.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/integer.h"
-#include "cluster/peer_file.h"
 #include "network/floating_addresses.h"
 #include "network/host_address.h"
-#include "network_internal.h"
 #include "os/sockaddr.h"
 #include "runtime/runtime.h"
-#include "services.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_file.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/services.h"
+#include "src/agent/state/step.h"
 #include "transport/net.h"
 
 /* ---- The host's addresses */

@@ -1,21 +1,21 @@
-#include "on_demand.h"
+#include "src/agent/network/on_demand.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "held_connections.h"
 #include "model/decode/service_range.h"
-#include "network_internal.h"
 #include "pool/pool.h"
 #include "shoal/autoscaling.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/held_connections.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/state/step.h"
 
 /* The pause between searches for open connections. A connection that opens less than this before a
  * decision to scale to zero does not prevent it. */

@@ -1,4 +1,4 @@
-#include "outbound.h"
+#include "src/agent/network/outbound.h"
 
 #include <errno.h>
 #include <ifaddrs.h>
@@ -6,13 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "addresses/subnet.h"
-#include "agent_internal.h"
 #include "base/address_scope.h"
 #include "model/kind.h"
 #include "model/kube/shoal.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"
+#include "src/agent/addresses/subnet.h"
+#include "src/agent/agent_internal.h"
 #include "transport/net.h"
 
 static bool is_local(const struct address *address)

@@ -1,16 +1,16 @@
-#include "peer_paths.h"
+#include "src/agent/network/peer_paths.h"
 
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "network_internal.h"
-#include "network_watch.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/network_watch.h"
 
 /* Requests get a new source port this often. A stateful firewall would otherwise keep accepting
  * them after its rules have changed. */

@@ -1,24 +1,24 @@
-#include "pod_network.h"
+#include "src/agent/network/pod_network.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "floating.h"
-#include "network_internal.h"
-#include "network_watch.h"
-#include "peer_paths.h"
-#include "policies.h"
-#include "port_watch.h"
-#include "self_test.h"
-#include "services.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/floating.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/network_watch.h"
+#include "src/agent/network/peer_paths.h"
+#include "src/agent/network/policies.h"
+#include "src/agent/network/port_watch.h"
+#include "src/agent/network/self_test.h"
+#include "src/agent/network/services.h"
 #include "transport/net.h"
 
 void network_init(struct agent *agent)

@@ -2,9 +2,9 @@
 #ifndef SHOAL_AGENT_NETWORK_POD_NETWORK_H
 #define SHOAL_AGENT_NETWORK_POD_NETWORK_H
 
-#include "addresses/subnet.h"
 #include "network/podnet.h"
 #include "runtime/runtime.h"
+#include "src/agent/addresses/subnet.h"
 
 /* Derives the name of the gateway device and the nftables table from the data directory, so that
  * several agents can share a host. */

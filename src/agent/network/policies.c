@@ -1,19 +1,19 @@
-#include "policies.h"
+#include "src/agent/network/policies.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
 #include "base/arena.h"
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/object/owner.h"
-#include "network_internal.h"
 #include "pool/pool.h"
 #include "shoal/quarantine.h"
-#include "state/crashes.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/state/crashes.h"
+#include "src/agent/state/problems.h"
 
 /* Batches changes that arrive together, such as the pods of a rollout. */
 #define GATHER_MS 5

@@ -1,21 +1,21 @@
-#include "port_watch.h"
+#include "src/agent/network/port_watch.h"
 
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/tenants.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/pod.h"
 #include "network/ports.h"
-#include "network_internal.h"
 #include "os/file.h"
-#include "podspec/podspec.h"
 #include "pool/pool.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/podspec/podspec.h"
+#include "src/agent/state/problems.h"
 
 /* The kernel sends no event when a process starts to listen. */
 #define PORTS_REVIEW_MS      2000

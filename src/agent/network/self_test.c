@@ -1,12 +1,12 @@
-#include "self_test.h"
+#include "src/agent/network/self_test.h"
 
-#include "agent_internal.h"
 #include "base/memory.h"
-#include "net_probes.h"
-#include "network_internal.h"
-#include "peer_paths.h"
 #include "shoal/quarantine.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/network/net_probes.h"
+#include "src/agent/network/network_internal.h"
+#include "src/agent/network/peer_paths.h"
+#include "src/agent/state/problems.h"
 
 /* The first test waits as long, by when the DNS server has started (docs/adr/0024). */
 #define TEST_MS   10000

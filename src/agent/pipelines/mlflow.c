@@ -1,24 +1,24 @@
-#include "mlflow.h"
+#include "src/agent/pipelines/mlflow.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
 #include "http/client.h"
-#include "jobs.h"
-#include "mlflow_worker.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/key_namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/mlflow.h"
-#include "network/outbound.h"
-#include "podspec/objects.h"
-#include "state/submit.h"
-#include "volumes/remote_servers.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/network/outbound.h"
+#include "src/agent/pipelines/mlflow_worker.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/remote_servers.h"
 
 struct mlflow_export {
     struct agent *agent;

@@ -1,4 +1,4 @@
-#include "mlflow_worker.h"
+#include "src/agent/pipelines/mlflow_worker.h"
 
 #include <stdio.h>
 #include <string.h>

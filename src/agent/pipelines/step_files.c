@@ -1,4 +1,4 @@
-#include "step_files.h"
+#include "src/agent/pipelines/step_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,11 +7,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
-#include "images/pulls.h"
 #include "model/pipeline/pipeline.h"
-#include "podspec/pod_table.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/podspec/pod_table.h"
 
 int step_files_open(struct agent *agent, struct error *error)
 {

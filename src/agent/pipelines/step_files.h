@@ -11,8 +11,8 @@
 #ifndef SHOAL_AGENT_PIPELINES_STEP_FILES_H
 #define SHOAL_AGENT_PIPELINES_STEP_FILES_H
 
-#include "podspec/podspec.h"
 #include "shoal/core.h"
+#include "src/agent/podspec/podspec.h"
 
 struct pod_status;
 struct agent_pod;

@@ -7,19 +7,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "image/archive.h"
-#include "images/prune.h"
-#include "jobs.h"
 #include "model/pipeline/pipeline.h"
 #include "os/file.h"
-#include "podspec/pod_status.h"
-#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
-#include "step_files.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/prune.h"
+#include "src/agent/jobs.h"
+#include "src/agent/pipelines/step_files.h"
+#include "src/agent/podspec/pod_status.h"
+#include "src/agent/podspec/pod_table.h"
 
 /* Images younger than this are not pruned, because their LoadedImage object may not exist yet. */
 #define NEW_S 120

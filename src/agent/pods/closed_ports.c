@@ -1,15 +1,15 @@
-#include "closed_ports.h"
+#include "src/agent/pods/closed_ports.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
-#include "pods.h"
-#include "podspec/pod_table.h"
 #include "runtime/listening.h"
 #include "service/service.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/pods.h"
+#include "src/agent/podspec/pod_table.h"
 
 /* Without a probe, a pod is ready before it listens. The status is gossiped, so a port is reported
  * only after this many checks. */

@@ -1,4 +1,4 @@
-#include "compose_settings.h"
+#include "src/agent/pods/compose_settings.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "model/pod/seed_volumes.h"
 #include "model/pod/task_template.h"
 #include "model/pod/ulimits.h"
-#include "podspec/config_files.h"
+#include "src/agent/podspec/config_files.h"
 #include "volume/volume.h"
 
 #define TEMPLATES_BYTES_MAX ((size_t)1 << 20) /* For all values of a pod that have templates. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_COMPOSE_SETTINGS_H
 #define SHOAL_AGENT_COMPOSE_SETTINGS_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 /* What the cluster knows about the pod. */
 struct compose_task {

@@ -1,29 +1,29 @@
-#include "configs.h"
+#include "src/agent/pods/configs.h"
 
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "jobs.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
 #include "os/file.h"
-#include "pod_images.h"
-#include "pods_internal.h"
-#include "podspec/config_files.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
-#include "secret_dir.h"
-#include "service_account.h"
-#include "state/crash_quarantine.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/pods/pod_images.h"
+#include "src/agent/pods/pods_internal.h"
+#include "src/agent/pods/secret_dir.h"
+#include "src/agent/pods/service_account.h"
+#include "src/agent/podspec/config_files.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/crash_quarantine.h"
 
 /* Time budget for updates in one loop iteration. */
 #define REFRESH_MS_MAX   3

@@ -8,7 +8,7 @@
 
 #include "model/decode/pod.h"
 #include "model/pod/sizes.h"
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent_pod;
 struct agent;

@@ -1,8 +1,7 @@
-#include "csi_volumes.h"
+#include "src/agent/pods/csi_volumes.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -14,13 +13,14 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/kind.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
 #include "runtime/active_pods.h"
-#include "service_account.h"
 #include "shoal/csi.h"
 #include "shoal/quarantine.h"
-#include "volumes/pvc.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/service_account.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/volumes/pvc.h"
 
 #define ATTRIBUTE(name)  "csi.storage.k8s.io/" name
 #define TOKENS_ATTRIBUTE ATTRIBUTE("serviceAccount.tokens")

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_PODS_CSI_VOLUMES_H
 #define SHOAL_AGENT_PODS_CSI_VOLUMES_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

@@ -1,10 +1,10 @@
-#include "pod_exec.h"
+#include "src/agent/pods/pod_exec.h"
 
-#include "agent_internal.h"
-#include "ephemeral_containers.h"
-#include "podspec/pod_table.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/ephemeral_containers.h"
+#include "src/agent/podspec/pod_table.h"
 
 static int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
                          const struct api_exec_options *options,

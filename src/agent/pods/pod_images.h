@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_PODS_POD_IMAGES_H
 #define SHOAL_AGENT_PODS_POD_IMAGES_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent_pod;
 struct agent;

@@ -1,10 +1,10 @@
-#include "pod_logs.h"
+#include "src/agent/pods/pod_logs.h"
 
-#include "agent_internal.h"
 #include "api/log_origin.h"
-#include "podspec/pod_table.h"
-#include "podspec/podspec.h"
 #include "runtime/log.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/podspec/podspec.h"
 
 static struct runtime_log_options convert(const struct api_log_options *options)
 {

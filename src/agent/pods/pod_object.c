@@ -1,11 +1,11 @@
-#include "pod_object.h"
+#include "src/agent/pods/pod_object.h"
 
-#include "agent_internal.h"
-#include "configs.h"
 #include "model/kind.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/configs.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
 
 static void apply(struct agent *agent, const struct store_object *object)
 {

@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_PODS_POD_OBJECT_H
 #define SHOAL_AGENT_PODS_POD_OBJECT_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

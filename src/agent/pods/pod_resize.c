@@ -1,21 +1,21 @@
-#include "pod_resize.h"
+#include "src/agent/pods/pod_resize.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "configs.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/process.h"
 #include "model/pod/sizes.h"
-#include "pod_images.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
-#include "podspec/podspec.h"
 #include "runtime/runtime.h"
-#include "service_account.h"
-#include "service_links.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/configs.h"
+#include "src/agent/pods/pod_images.h"
+#include "src/agent/pods/service_account.h"
+#include "src/agent/pods/service_links.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/podspec/podspec.h"
 
 static bool reads_own_size(const struct kube_container *spec)
 {

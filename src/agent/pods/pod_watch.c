@@ -1,19 +1,19 @@
-#include "pod_watch.h"
+#include "src/agent/pods/pod_watch.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "images/pulls.h"
 #include "model/pod/finish_requests.h"
-#include "pod_images.h"
-#include "pods_internal.h"
-#include "podspec/pod_table.h"
 #include "runtime/traffic.h"
 #include "shoal/autoscaling.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/pods/pod_images.h"
+#include "src/agent/pods/pods_internal.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/step.h"
 
 /* The interval while no pod is watched. */
 #define UNWATCHED_MS 1000

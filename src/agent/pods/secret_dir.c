@@ -1,4 +1,4 @@
-#include "secret_dir.h"
+#include "src/agent/pods/secret_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,20 +1,20 @@
-#include "service_account.h"
+#include "src/agent/pods/service_account.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/token.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "listeners/api_port.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
-#include "podspec/pod_table.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/api_port.h"
+#include "src/agent/podspec/pod_table.h"
 
 #define VOLUME_NAME "kube-api-access"
 #define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */

@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 #define SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

@@ -1,11 +1,11 @@
-#include "service_links.h"
+#include "src/agent/pods/service_links.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
+#include "src/agent/agent_internal.h"
 
 struct links {
     struct podspec *podspec;

@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_PODS_SERVICE_LINKS_H
 #define SHOAL_AGENT_PODS_SERVICE_LINKS_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

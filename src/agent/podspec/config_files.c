@@ -1,4 +1,4 @@
-#include "podspec/config_files.h"
+#include "src/agent/podspec/config_files.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,10 +1,9 @@
-#include "podspec/devices.h"
+#include "src/agent/podspec/devices.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -13,14 +12,15 @@
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"
-#include "devices_internal.h"
-#include "images/pulls.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
-#include "pod_table.h"
-#include "podspec/grant.h"
 #include "runtime/active_pods.h"
 #include "runtime/huge_pages.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/podspec/devices_internal.h"
+#include "src/agent/podspec/grant.h"
+#include "src/agent/podspec/pod_table.h"
 
 _Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 

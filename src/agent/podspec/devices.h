@@ -6,8 +6,8 @@
 #define SHOAL_AGENT_PODSPEC_DEVICES_H
 
 #include "device/device.h"
-#include "podspec/podspec.h"
 #include "runtime/runtime.h"
+#include "src/agent/podspec/podspec.h"
 #include "wire/wire.h"
 
 #define DEVICES_WAIT_REASON "DevicesInUse"

@@ -1,7 +1,7 @@
 #ifndef SHOAL_AGENT_DEVICES_INTERNAL_H
 #define SHOAL_AGENT_DEVICES_INTERNAL_H
 
-#include "podspec/devices.h"
+#include "src/agent/podspec/devices.h"
 
 struct devices {
     struct device_table table;

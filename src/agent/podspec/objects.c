@@ -1,4 +1,4 @@
-#include "objects.h"
+#include "src/agent/podspec/objects.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,14 +7,14 @@
 
 #include "api/vault.h"
 #include "base/text.h"
-#include "config_files.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "pod_table.h"
 #include "shoal/pod_objects.h"
 #include "shoal/quarantine.h"
+#include "src/agent/podspec/config_files.h"
+#include "src/agent/podspec/pod_table.h"
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {

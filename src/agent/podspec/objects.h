@@ -5,10 +5,10 @@
 
 #include <jansson.h>
 
-#include "agent_internal.h"
 #include "base/buf.h"
 #include "base/error.h"
-#include "podspec.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

@@ -1,14 +1,14 @@
-#include "podspec/pod_status.h"
+#include "src/agent/podspec/pod_status.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "image/shared_digest.h"
-#include "podspec/pod_table.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/pod_table.h"
 
 static void container_status(const struct runtime_container_status *from,
                              struct wire_container_status *to)

@@ -1,14 +1,14 @@
-#include "podspec/pod_table.h"
+#include "src/agent/podspec/pod_table.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
 
 TREE_GENERATE_BY_ARRAY(agent_pods, agent_pod, by_uid, uid)
 

@@ -5,8 +5,8 @@
 #include <bsd/sys/queue.h>
 
 #include "base/tree.h"
-#include "images/pulls.h"
 #include "model/kind.h"
+#include "src/agent/images/pulls.h"
 
 /* The transitions are in pod_table.c. A pod can leave the table in any state. */
 enum agent_pod_state {

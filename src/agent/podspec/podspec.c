@@ -1,4 +1,4 @@
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,11 +10,11 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "ingress_proxy/service_entries.h"
 #include "model/kind.h"
 #include "model/pod/finish_requests.h"
-#include "podspec/pod_table.h"
-#include "podspec/resolv_conf.h"
+#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/podspec/resolv_conf.h"
 
 /* Size limit of an expanded pod: the runtime's maximum, plus space for the pod's tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)

@@ -7,8 +7,8 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/process.h"
 #include "model/pod/user.h"
-#include "podspec/grant.h"
-#include "podspec/podspec.h"
+#include "src/agent/podspec/grant.h"
+#include "src/agent/podspec/podspec.h"
 
 static const char *text_or(const char *text, const char *otherwise)
 {

@@ -5,8 +5,8 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/volume_type.h"
-#include "pods/secret_dir.h"
-#include "podspec/podspec.h"
+#include "src/agent/pods/secret_dir.h"
+#include "src/agent/podspec/podspec.h"
 #include "volume/volume.h"
 
 /* What the translation of one volume reads. */

@@ -1,4 +1,4 @@
-#include "gauges.h"
+#include "src/agent/scrapes/gauges.h"
 
 #include <stdlib.h>
 #include <string.h>

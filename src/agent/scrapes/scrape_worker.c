@@ -1,4 +1,4 @@
-#include "scrape_worker.h"
+#include "src/agent/scrapes/scrape_worker.h"
 
 #include "base/bytes.h"
 #include "http1/response.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_SCRAPES_SCRAPE_WORKER_H
 #define SHOAL_AGENT_SCRAPES_SCRAPE_WORKER_H
 
-#include "gauges.h"
+#include "src/agent/scrapes/gauges.h"
 
 /* The setup of a query is a JSON array with the identifiers of the gauges. */
 extern const struct worker_kind scrape_worker;

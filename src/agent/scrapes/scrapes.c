@@ -1,11 +1,10 @@
-#include "scrapes.h"
+#include "src/agent/scrapes/scrapes.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -13,11 +12,12 @@
 #include "http1/request.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
-#include "scrape_worker.h"
 #include "shoal/autoscaling.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/scrapes/scrape_worker.h"
+#include "src/agent/state/step.h"
 #include "tcp/query.h"
 
 #define ROUND_MS       5000

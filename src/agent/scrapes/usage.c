@@ -1,23 +1,23 @@
-#include "scrapes/usage.h"
+#include "src/agent/scrapes/usage.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/history.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "ingress_proxy/ingress_proxy.h"
-#include "ingress_proxy/request_rates.h"
 #include "model/object/scale_decision.h"
-#include "network/on_demand.h"
-#include "podspec/devices.h"
-#include "podspec/pod_table.h"
 #include "runtime/active_pods.h"
 #include "runtime/runtime.h"
-#include "scrapes/scrapes.h"
-#include "state/history_file.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/ingress_proxy.h"
+#include "src/agent/ingress_proxy/request_rates.h"
+#include "src/agent/network/on_demand.h"
+#include "src/agent/podspec/devices.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/scrapes/scrapes.h"
+#include "src/agent/state/history_file.h"
+#include "src/agent/state/step.h"
 
 #define USAGE_MS 15000
 

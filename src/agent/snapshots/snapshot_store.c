@@ -1,4 +1,4 @@
-#include "snapshot_store.h"
+#include "src/agent/snapshots/snapshot_store.h"
 
 #include <errno.h>
 #include <inttypes.h>

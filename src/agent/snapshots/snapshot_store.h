@@ -8,8 +8,8 @@
 #include <stdatomic.h>
 
 #include "base/buf.h"
+#include "src/agent/volumes/capture.h"
 #include "volume/volume.h"
-#include "volumes/capture.h"
 
 struct snapshot_store {
     const char *data_dir, *volume;

@@ -1,13 +1,13 @@
-#include "snapshot_tasks.h"
+#include "src/agent/snapshots/snapshot_tasks.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/object/key_namespace.h"
-#include "snapshots_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/snapshots/snapshots_internal.h"
 
 #define RETRY_MS 1000
 

@@ -6,7 +6,7 @@
 #include <bsd/sys/queue.h>
 
 #include "model/kind.h"
-#include "snapshot_store.h"
+#include "src/agent/snapshots/snapshot_store.h"
 
 struct agent;
 

@@ -1,17 +1,17 @@
-#include "snapshots.h"
+#include "src/agent/snapshots/snapshots.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "shoal/volume_replicas.h"
-#include "snapshots_internal.h"
-#include "volumes/capture_report.h"
-#include "volumes/pvc.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/snapshots/snapshots_internal.h"
+#include "src/agent/volumes/capture_report.h"
+#include "src/agent/volumes/pvc.h"
 
 #define SCAN_MS 5000
 /* The volumes that one event loop iteration examines. */

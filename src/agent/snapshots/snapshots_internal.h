@@ -3,7 +3,7 @@
 
 #include <uv.h>
 
-#include "snapshot_tasks.h"
+#include "src/agent/snapshots/snapshot_tasks.h"
 
 struct snapshots {
     uv_timer_t tasks_timer;

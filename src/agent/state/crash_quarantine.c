@@ -1,12 +1,12 @@
-#include "crash_quarantine.h"
+#include "src/agent/state/crash_quarantine.h"
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
-#include "crashes.h"
 #include "model/kind.h"
-#include "state_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/state/crashes.h"
+#include "src/agent/state/state_internal.h"
 
 static void restore_culprit(void *context, const struct trail_subject *culprit)
 {

@@ -1,4 +1,4 @@
-#include "crashes.h"
+#include "src/agent/state/crashes.h"
 
 #include <dirent.h>
 #include <errno.h>

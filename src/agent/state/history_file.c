@@ -1,16 +1,16 @@
-#include "state/history_file.h"
+#include "src/agent/state/history_file.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/history.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "os/file.h"
 #include "pool/pool.h"
+#include "src/agent/agent_internal.h"
 
 /* How long new usage may stay unsaved. A new warning is saved at once. */
 #define HISTORY_USAGE_DELAY_MS 300000

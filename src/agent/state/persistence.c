@@ -1,27 +1,27 @@
-#include "persistence.h"
+#include "src/agent/state/persistence.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "crash_quarantine.h"
-#include "keys/key_ring_file.h"
-#include "keys/keys.h"
 #include "pool/pool.h"
-#include "problems.h"
 #include "seal/random.h"
 #include "shoal/durability.h"
-#include "state_internal.h"
-#include "step.h"
-#include "submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/keys/key_ring_file.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/state/crash_quarantine.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/state_internal.h"
+#include "src/agent/state/step.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/state/unused_cluster.h"
 #include "transport/token_file.h"
-#include "unused_cluster.h"
 #include "volume/volume.h"
 
 /* Delay before a batch is retried after a failed commit, such as on a full disk. */

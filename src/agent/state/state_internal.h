@@ -3,7 +3,7 @@
 
 #include <uv.h>
 
-#include "persistence.h"
+#include "src/agent/state/persistence.h"
 
 struct state {
     struct disk_batch *filling, *writing;

@@ -1,25 +1,25 @@
-#include "step.h"
+#include "src/agent/state/step.h"
 
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/alerts.h"
 #include "api/api.h"
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "json_pool.h"
-#include "keys/keys.h"
 #include "model/kind.h"
-#include "problems.h"
 #include "shoal/identity.h"
 #include "shoal/quarantine.h"
-#include "state/persistence.h"
-#include "submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/json_pool.h"
+#include "src/agent/keys/keys.h"
+#include "src/agent/state/persistence.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/submit.h"
 #include "transport/net.h"
 
 /* The heap is trimmed only after this much traffic and time. A trim takes milliseconds, and bulk

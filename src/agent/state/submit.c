@@ -1,14 +1,14 @@
-#include "submit.h"
+#include "src/agent/state/submit.h"
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/disk.h"
-#include "state/persistence.h"
-#include "state/step.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/state/persistence.h"
+#include "src/agent/state/step.h"
 
 struct pending_submit {
     uint64_t id;

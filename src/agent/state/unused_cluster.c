@@ -1,10 +1,9 @@
-#include "unused_cluster.h"
+#include "src/agent/state/unused_cluster.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
@@ -12,6 +11,7 @@
 #include "model/object/backup_entry.h"
 #include "os/file.h"
 #include "seal/cluster.h"
+#include "src/agent/agent_internal.h"
 #include "volume/volume.h"
 
 /* The context of these visitors is a buffer, which receives a sign of usage. */

@@ -1,21 +1,21 @@
 /* Answers requests for captures from existing trees, and starts rounds for the others. */
-#include "capture.h"
+#include "src/agent/volumes/capture.h"
 
 #include <stdio.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture_hooks.h"
-#include "capture_internal.h"
-#include "capture_report.h"
-#include "conversions.h"
-#include "jobs.h"
 #include "model/object/key_namespace.h"
-#include "pvc_storage.h"
 #include "runtime/freeze.h"
-#include "volume_reservation.h"
-#include "volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/capture_hooks.h"
+#include "src/agent/volumes/capture_internal.h"
+#include "src/agent/volumes/capture_report.h"
+#include "src/agent/volumes/conversions.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/volume_reservation.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 /* Requests that arrive within this time of each other can share a round. */
 #define GATHER_MS 50

@@ -5,11 +5,11 @@
 
 #include <sodium.h>
 
-#include "agent_internal.h"
-#include "capture_internal.h"
 #include "dirtree/mirror.h"
 #include "os/file.h"
 #include "pool/child.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/volumes/capture_internal.h"
 #include "volume/filesystem.h"
 #include "volume/import.h"
 #include "volume/volume.h"

@@ -1,20 +1,20 @@
-#include "capture_hooks.h"
+#include "src/agent/volumes/capture_hooks.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/pod/snapshot_hooks.h"
 #include "os/file.h"
-#include "podspec/objects.h"
 #include "runtime/active_pods.h"
 #include "runtime/exec.h"
 #include "runtime/freeze.h"
-#include "volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 /* The timeout of a hook during the agent's startup or shutdown. */
 #define HURRIED_TIMEOUT_MS 5000

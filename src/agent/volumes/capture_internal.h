@@ -8,10 +8,10 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "capture.h"
 #include "dirtree/mirror.h"
 #include "model/kind.h"
 #include "os/space.h"
+#include "src/agent/volumes/capture.h"
 #include "volume/volume.h"
 
 /* The data of a PVC. */

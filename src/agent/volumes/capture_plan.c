@@ -1,15 +1,15 @@
 /* Chooses the trees that a round updates. */
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture_hooks.h"
-#include "capture_internal.h"
 #include "model/object/key_namespace.h"
-#include "pvc_storage.h"
 #include "runtime/active_pods.h"
 #include "runtime/freeze.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/volumes/capture_hooks.h"
+#include "src/agent/volumes/capture_internal.h"
+#include "src/agent/volumes/pvc_storage.h"
 
 #define TREES_PER_VOLUME_MAX 2
 /* Limits the threads and the disk bandwidth that one tenant can occupy. */

@@ -1,14 +1,14 @@
-#include "capture_report.h"
+#include "src/agent/volumes/capture_report.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "pvc.h"
-#include "state/problems.h"
-#include "volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 /* At most one for each stage of each PVC on this node. */
 struct capture_failure {

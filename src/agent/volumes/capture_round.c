@@ -4,15 +4,15 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
-#include "capture_hooks.h"
-#include "capture_internal.h"
-#include "capture_report.h"
-#include "jobs.h"
 #include "model/object/volume_policy.h"
 #include "os/clock.h"
 #include "pool/pool.h"
 #include "runtime/freeze.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/capture_hooks.h"
+#include "src/agent/volumes/capture_internal.h"
+#include "src/agent/volumes/capture_report.h"
 
 /* A pass that writes less than this is so short that the next one will find little to write. */
 #define QUIET_BYTES     ((uint64_t)32 << 20)

@@ -1,18 +1,18 @@
 /* Creates and removes the trees of captures. */
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture_internal.h"
 #include "dirtree/mirror.h"
-#include "jobs.h"
 #include "os/file.h"
-#include "pvc.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/capture_internal.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/filesystem.h"
 #include "volume/import.h"
-#include "volumes_internal.h"
 
 /* How long a volume's second tree is kept, in case two readers overlap again. A snapshot is kept
  * for as long, because it holds on to overwritten data. */

@@ -1,24 +1,24 @@
-#include "conversions.h"
+#include "src/agent/volumes/conversions.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/adopt.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture.h"
-#include "jobs.h"
-#include "pvc.h"
-#include "pvc_storage.h"
 #include "runtime/active_pods.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/volumes/capture.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/volume_reservation.h"
+#include "src/agent/volumes/volume_review.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/conversion.h"
 #include "volume/filesystem.h"
-#include "volume_reservation.h"
-#include "volume_review.h"
-#include "volumes_internal.h"
 
 /* A failed attempt may have copied the whole volume. One that has stopped pods is repeated only
  * after a day, so that a lasting fault does not keep restarting them. */

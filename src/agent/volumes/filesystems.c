@@ -1,26 +1,26 @@
-#include "filesystems.h"
+#include "src/agent/volumes/filesystems.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture.h"
-#include "conversions.h"
-#include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/display.h"
 #include "model/validation/canonical.h"
-#include "pvc.h"
-#include "pvc_storage.h"
-#include "state/problems.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/capture.h"
+#include "src/agent/volumes/conversions.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/disk.h"
 #include "volume/filesystem.h"
 #include "volume/manifest.h"
-#include "volumes_internal.h"
 
 /* A file system that grows with its data has spare space for this long, at 1 GiB/s. */
 #define PASS_MS 1000

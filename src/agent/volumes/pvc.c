@@ -1,25 +1,25 @@
-#include "pvc.h"
+#include "src/agent/volumes/pvc.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/labels.h"
-#include "host_info.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
-#include "state/persistence.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/host_info.h"
+#include "src/agent/state/persistence.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/manifest.h"
 #include "volume/volume.h"
-#include "volumes_internal.h"
 
 /* ---- Cluster state */
 

@@ -4,8 +4,8 @@
 #define SHOAL_AGENT_VOLUMES_PVC_H
 
 #include "model/object/volume.h"
-#include "podspec/podspec.h"
 #include "shoal/core.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

@@ -2,23 +2,23 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "jobs.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "pvc.h"
-#include "pvc_storage.h"
-#include "transfer/predecessor.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/volume_reservation.h"
+#include "src/agent/volumes/volume_review.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/disk.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
-#include "volume_reservation.h"
-#include "volume_review.h"
-#include "volumes_internal.h"
 
 #define ROUND_PAUSE_MS 500
 

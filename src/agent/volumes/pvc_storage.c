@@ -1,15 +1,15 @@
-#include "pvc_storage.h"
+#include "src/agent/volumes/pvc_storage.h"
 
 #include <string.h>
 
-#include "agent_internal.h"
-#include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
-#include "pvc.h"
 #include "shoal/backups.h"
 #include "shoal/volume_replicas.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/pvc.h"
 #include "volume/filesystem.h"
 
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,

@@ -1,16 +1,16 @@
-#include "remote_servers.h"
+#include "src/agent/volumes/remote_servers.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "ingress_proxy/service_entries.h"
 #include "model/kube/kubernetes.h"
 #include "model/pod/volume_type.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "transport/resolve.h"
-#include "volumes_internal.h"
 
 #define SERVERS_MAX 64
 /* How long successful and failed lookups are cached. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_REMOTE_SERVERS_H
 #define SHOAL_AGENT_VOLUMES_REMOTE_SERVERS_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 struct remote_servers;

@@ -1,19 +1,19 @@
-#include "replica_tasks.h"
+#include "src/agent/volumes/replica_tasks.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/object/owner.h"
-#include "pvc.h"
-#include "state/step.h"
-#include "transfer.h"
-#include "volume_facts.h"
-#include "volume_review.h"
-#include "volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/step.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/transfer.h"
+#include "src/agent/volumes/volume_facts.h"
+#include "src/agent/volumes/volume_review.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 #define LOAD_RETRY_MS 1000
 

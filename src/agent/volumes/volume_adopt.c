@@ -1,21 +1,21 @@
-#include "volume_adopt.h"
+#include "src/agent/volumes/volume_adopt.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "effect/volume_request.h"
-#include "jobs.h"
 #include "model/object/owner.h"
-#include "state/step.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/step.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/volume_facts.h"
+#include "src/agent/volumes/volume_reservation.h"
+#include "src/agent/volumes/volume_review.h"
 #include "volume/volume.h"
-#include "volume_facts.h"
-#include "volume_reservation.h"
-#include "volume_review.h"
 
 struct adoption {
     struct agent *agent;

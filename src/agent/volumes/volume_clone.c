@@ -1,22 +1,22 @@
-#include "volume_clone.h"
+#include "src/agent/volumes/volume_clone.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "capture.h"
 #include "effect/volume_request.h"
-#include "jobs.h"
 #include "model/validation/canonical.h"
-#include "pvc.h"
-#include "pvc_storage.h"
 #include "shoal/csi.h"
-#include "snapshots/snapshot_tasks.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/snapshots/snapshot_tasks.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/capture.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/captures.h"
-#include "volumes_internal.h"
 
 /* Delay before looking for PVCs to clone, so that a source PVC from the same manifest has time to
  * arrive. */

@@ -1,28 +1,28 @@
-#include "volume_facts.h"
+#include "src/agent/volumes/volume_facts.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "podspec/pod_table.h"
-#include "pvc.h"
 #include "runtime/mount_users.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
-#include "state/submit.h"
-#include "transfer/volume_send.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/replica.h"
 #include "volume/snapshots.h"
 #include "volume/volume.h"
-#include "volumes_internal.h"
 
 /* For this long after synchronizing, a peer that is marked dead may still turn out to be alive. */
 #define GONE_AFTER_MS 3000

@@ -1,20 +1,20 @@
-#include "volume_reservation.h"
+#include "src/agent/volumes/volume_reservation.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/adopt.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "os/clock.h"
 #include "runtime/active_pods.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/volume_facts.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/volume.h"
-#include "volume_facts.h"
-#include "volumes_internal.h"
 
 #define EXIT_POLL_MS 50
 /* How long after its grace period a pod may take to be killed and cleaned up. */

@@ -1,26 +1,26 @@
-#include "volume_review.h"
+#include "src/agent/volumes/volume_review.h"
 
 #include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "pvc.h"
 #include "shoal/volume_moves.h"
-#include "state/problems.h"
-#include "state/step.h"
-#include "state/submit.h"
-#include "transfer/predecessor.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/state/step.h"
+#include "src/agent/state/submit.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/volume_facts.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/trash.h"
-#include "volume_facts.h"
-#include "volumes_internal.h"
 
 #define REVIEW_MS 30000
 /* Delay before a requested reconciliation, so that objects written together have all arrived. */

@@ -1,6 +1,5 @@
-#include "volume_usage.h"
+#include "src/agent/volumes/volume_usage.h"
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -8,12 +7,13 @@
 #include "model/units/timestamp.h"
 #include "os/space.h"
 #include "pool/pool.h"
-#include "transfer/volume_send.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/volume_review.h"
 #include "volume/import.h"
 #include "volume/manifest.h"
 #include "volume/replica.h"
 #include "volume/snapshots.h"
-#include "volume_review.h"
 
 /* Time limit for measuring all volumes. It must be below the 1.5 s that the requesting node
  * waits. */

@@ -1,15 +1,15 @@
-#include "write_conflicts.h"
+#include "src/agent/volumes/write_conflicts.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
 #include "csi/csi.h"
 #include "model/object/volume.h"
 #include "runtime/active_pods.h"
 #include "runtime/freeze.h"
 #include "shoal/quarantine.h"
+#include "src/agent/agent_internal.h"
 
 /* Arena size for decoding the assignment that is attached to a runtime pod as its `tag`. */
 #define TAG_ARENA_BYTES_MAX ((size_t)1 << 20)

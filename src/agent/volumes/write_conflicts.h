@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 #define SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 struct agent;
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMIN_ADMIN_H
 #define SHOAL_API_ADMIN_ADMIN_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- net_check.c */
 void net_handle(struct api_request *request);

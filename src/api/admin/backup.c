@@ -1,7 +1,7 @@
 /* /shoal/v1/backup[?keys=true]: streams a backup of this node's state. */
 #include "api/host/backup.h"
-#include "admin.h"
-#include "request/outflow.h"
+#include "src/api/admin/admin.h"
+#include "src/api/request/outflow.h"
 
 static void on_created(void *user, void *handle, const struct error *error)
 {

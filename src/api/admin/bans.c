@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
-#include "request/pending.h"
+#include "src/api/admin/admin.h"
+#include "src/api/request/pending.h"
 
 /* ---- Reading */
 

@@ -3,9 +3,9 @@
  * With ?provenTo=, a peer only asks whether a pull may use the blob (docs/adr/0218). */
 #include <stdlib.h>
 
-#include "admin.h"
 #include "api/host/images.h"
-#include "request/outflow.h"
+#include "src/api/admin/admin.h"
+#include "src/api/request/outflow.h"
 
 static uint64_t number(const struct api_request *request, const char *name)
 {

@@ -3,28 +3,28 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin.h"
 #include "api/host/node.h"
-#include "audit/record.h"
-#include "auth/authorize.h"
-#include "auth/creators.h"
-#include "auth/oidc.h"
-#include "auth/oidc_users.h"
-#include "auth/trust.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "entries.h"
-#include "floating/floating.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
-#include "request/pending.h"
 #include "seal/digest.h"
+#include "src/api/admin/admin.h"
+#include "src/api/admin/entries.h"
+#include "src/api/audit/record.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/creators.h"
+#include "src/api/auth/oidc.h"
+#include "src/api/auth/oidc_users.h"
+#include "src/api/auth/trust.h"
+#include "src/api/floating/floating.h"
+#include "src/api/request/pending.h"
 
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)

@@ -1,4 +1,4 @@
-#include "entries.h"
+#include "src/api/admin/entries.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
 #include "model/validation/node.h"
-#include "request/pending.h"
+#include "src/api/request/pending.h"
 
 json_t *entry_read(struct api_request *request)
 {

@@ -5,7 +5,7 @@
 #ifndef SHOAL_API_ADMIN_ENTRIES_H
 #define SHOAL_API_ADMIN_ENTRIES_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Returns a new reference to the body, or NULL after an error response. */
 json_t *entry_read(struct api_request *request);

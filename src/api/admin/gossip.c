@@ -4,15 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin.h"
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "api/host/node.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
-#include "metrics/core_stats.h"
-#include "offsite.h"
 #include "shoal/majority.h"
+#include "src/api/admin/admin.h"
+#include "src/api/admin/offsite.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/metrics/core_stats.h"
 
 static json_t *id_of(uint64_t node)
 {

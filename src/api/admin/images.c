@@ -1,10 +1,10 @@
 /* Lists, loads, pulls and removes the images of this node, or those of a namespace. */
 #include <string.h>
 
-#include "admin.h"
 #include "api/host/images.h"
-#include "lookup/lookup.h"
 #include "shoal/majority.h"
+#include "src/api/admin/admin.h"
+#include "src/api/lookup/lookup.h"
 
 const char *images_namespace(const struct api_request *request)
 {

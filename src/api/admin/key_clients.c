@@ -3,18 +3,18 @@
  * /shoal/v1/keys/clients/here returns the service account tokens that one node has seen. */
 #include <string.h>
 
-#include "admin.h"
-#include "auth/authorize.h"
-#include "auth/issuer.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
-#include "peers/gather.h"
 #include "shoal/authority_keys.h"
+#include "src/api/admin/admin.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/issuer.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/peers/gather.h"
 
 /* Limits the pods that are looked up for one response. */
 #define KEY_CLIENTS_SEEN_MAX 2048

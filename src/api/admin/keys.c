@@ -1,13 +1,13 @@
 /* /shoal/v1/keys: shows and rotates the cluster's keyring. Key material is never returned. */
 #include <string.h>
 
-#include "admin.h"
 #include "api/host/keys.h"
 #include "base/array.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/object/harm.h"
 #include "shoal/authority_keys.h"
+#include "src/api/admin/admin.h"
 
 /* ---- Reading */
 

@@ -2,12 +2,12 @@
  * that would be lost, because their only copy is on this node. */
 #include <stdlib.h>
 
-#include "admin.h"
 #include "api/host/ingress.h"
 #include "api/host/node.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
-#include "volumes/stranded.h"
+#include "src/api/admin/admin.h"
+#include "src/api/volumes/stranded.h"
 
 /* Default time to wait for the node's pods to start elsewhere, including image pulls. */
 #define MOVE_S_DEFAULT 120

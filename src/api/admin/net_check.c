@@ -1,7 +1,7 @@
 /* /shoal/v1/nodes/NAME/net: runs a network connectivity check on the named node. */
-#include "admin.h"
 #include "api/host/node.h"
-#include "lookup/lookup.h"
+#include "src/api/admin/admin.h"
+#include "src/api/lookup/lookup.h"
 
 static void on_done(void *user, json_t *probes)
 {

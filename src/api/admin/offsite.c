@@ -1,4 +1,4 @@
-#include "offsite.h"
+#include "src/api/admin/offsite.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,14 +7,14 @@
 #include "api/host/backup.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/volume.h"
-#include "request/outflow.h"
-#include "request/pending.h"
 #include "shoal/backups.h"
 #include "shoal/volume_moves.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/outflow.h"
+#include "src/api/request/pending.h"
 
 static bool read_plan(struct api_request *request, struct model_backup_plan *ret_plan)
 {

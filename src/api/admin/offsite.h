@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMIN_OFFSITE_H
 #define SHOAL_API_ADMIN_OFFSITE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Responds with the settings, without the secret ones, and the state of each backup. */
 void offsite_status(struct api_request *request);

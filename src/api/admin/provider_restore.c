@@ -2,14 +2,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "auth/oidc.h"
-#include "auth/oidc_claims.h"
-#include "auth/oidc_users.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "entries.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
+#include "src/api/admin/entries.h"
+#include "src/api/auth/oidc.h"
+#include "src/api/auth/oidc_claims.h"
+#include "src/api/auth/oidc_users.h"
 
 static int check_provider_entry(const char *key, json_t *value, struct error *error)
 {

@@ -1,16 +1,16 @@
 /* Carries out the steps that rotate the data key (shoal/data_key.h): generates a key and reseals
  * the Secrets. The client sends one request per step until the rotation is done. */
 #include "model/object/reseal.h"
-#include "admin.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"
-#include "request/pending.h"
 #include "shoal/alerts.h"
 #include "shoal/data_key.h"
+#include "src/api/admin/admin.h"
+#include "src/api/request/pending.h"
 
 /* Secrets resealed per rotation request, to keep each request short. */
 #define OBJECTS_MAX 32

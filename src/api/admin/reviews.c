@@ -2,17 +2,17 @@
  * SubjectAccessReview that services use to check their own clients. */
 #include <string.h>
 
-#include "admin.h"
 #include "api/token.h"
-#include "auth/authorize.h"
-#include "auth/rbac.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "custom/definitions.h"
 #include "model/encoding/json_field.h"
-#include "request/failures.h"
-#include "write/managers.h"
+#include "src/api/admin/admin.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/request/failures.h"
+#include "src/api/write/managers.h"
 
 /* Returns a new review object with the URL's API version and the given `spec`. */
 static json_t *begin(struct api_request *request, const char *kind, json_t *spec)

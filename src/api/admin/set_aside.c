@@ -1,10 +1,10 @@
 /* /shoal/v1/set-aside: the objects that this node set aside (shoal/set_aside.h). */
 #include "shoal/set_aside.h"
 
-#include "auth/authorize.h"
-#include "lookup/lookup.h"
-#include "request/pending.h"
-#include "set_aside.h"
+#include "src/api/admin/set_aside.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
 
 /* Returns true for kinds that users can write. Objects of other kinds are recreated by controllers
  * once their owner is restored. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_ADMIN_SET_ASIDE_H
 #define SHOAL_API_ADMIN_SET_ASIDE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void set_aside_list(struct api_request *request);
 void set_aside_restore(struct api_request *request);

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
+#include "src/api/admin/admin.h"
+#include "src/api/lookup/lookup.h"
 
 /* Maximum concurrent traces. Each adds a line of output for every protocol message. */
 #define TRACES_MAX 16

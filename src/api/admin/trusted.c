@@ -1,12 +1,12 @@
 /* Lists everyone who is trusted with the nodes, for `shoal access list`. */
 #include <string.h>
 
-#include "admin.h"
-#include "auth/trust.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
+#include "src/api/admin/admin.h"
+#include "src/api/auth/trust.h"
 
 struct trusted_listing {
     struct api *api;

@@ -1,19 +1,19 @@
-#include "admit.h"
+#include "src/api/admission/admit.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "auth/authorize.h"
-#include "autoscaling/rescaler.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "request/routes.h"
 #include "shoal/quarantine.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/autoscaling/rescaler.h"
+#include "src/api/request/routes.h"
 
 #define BOTH_PHASES (ADMISSION_MUTATE | ADMISSION_VALIDATE)
 

@@ -4,8 +4,8 @@
 #ifndef SHOAL_API_ADMISSION_ADMIT_H
 #define SHOAL_API_ADMISSION_ADMIT_H
 
-#include "chain.h"
-#include "write/stages.h"
+#include "src/api/admission/chain.h"
+#include "src/api/write/stages.h"
 
 /* ---- admit.c. Objects are in the version of the URL. */
 /* Returns false if nothing in `phases` can apply, so that the objects need not be built. */

@@ -1,7 +1,6 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -9,13 +8,14 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "custom/conversion.h"
-#include "kinds/kinds.h"
-#include "policies.h"
-#include "request/failures.h"
 #include "shoal/quarantine.h"
-#include "versions.h"
-#include "webhooks.h"
+#include "src/api/admission/policies.h"
+#include "src/api/admission/versions.h"
+#include "src/api/admission/webhooks.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/request/failures.h"
 
 /* Limits for the warnings of one chain. Kubernetes returns about 4,000 characters. */
 #define WARNINGS_MAX      64

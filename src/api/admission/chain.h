@@ -4,7 +4,7 @@
 #define SHOAL_API_ADMISSION_CHAIN_H
 
 #include "model/admission/request.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 enum admission_phase { ADMISSION_MUTATE = 1, ADMISSION_VALIDATE = 2 };
 

@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/problems.h"
-#include "webhooks.h"
+#include "src/api/admission/webhooks.h"
 
 /* A webhook is a problem after this many failures in a row, because one often fails briefly while
  * its operator is installed. The problem ends with a success, or if no call fails for this long. */

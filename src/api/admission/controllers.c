@@ -1,30 +1,30 @@
 /* Admits the pods, Jobs and PVCs that the core's controllers create (docs/adr/0114). */
-#include "controllers.h"
+#include "src/api/admission/controllers.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "api/token.h"
-#include "auth/authorize.h"
-#include "auth/trust.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "chain.h"
-#include "defaults.h"
-#include "lookup/lookup.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/scheduling.h"
 #include "model/validation/status.h"
-#include "plugins.h"
-#include "pods/pod_defaults.h"
-#include "port_conflicts.h"
-#include "runtime_classes.h"
+#include "src/api/admission/chain.h"
+#include "src/api/admission/defaults.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/admission/port_conflicts.h"
+#include "src/api/admission/runtime_classes.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/pod_defaults.h"
 
 /* The message is replicated, and shown in a condition and an Event. */
 #define MESSAGE_BYTES_MAX 900

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_CONTROLLERS_H
 #define SHOAL_API_ADMISSION_CONTROLLERS_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 /* Cancels the admissions in progress, without responding to the core. */
 void creations_free(struct api *api);

@@ -1,4 +1,4 @@
-#include "default_forms.h"
+#include "src/api/admission/default_forms.h"
 
 #include <stdlib.h>
 
@@ -9,8 +9,8 @@
 #include "model/object/annotation.h"
 #include "model/object/implied.h"
 #include "model/object/scale_decision.h"
-#include "resource/resource.h"
 #include "shoal/quarantine.h"
+#include "src/api/resource/resource.h"
 
 void defaults_match(const struct model_kind_info *kind, const json_t *stored, json_t *json)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_DEFAULT_FORMS_H
 #define SHOAL_API_ADMISSION_DEFAULT_FORMS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Removes the implied fields (model/object/implied.h) that a client was shown and writes back. */
 void defaults_match(const struct model_kind_info *kind, const json_t *stored, json_t *json);

@@ -1,16 +1,16 @@
-#include "defaults.h"
+#include "src/api/admission/defaults.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "custom/definitions.h"
-#include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "plugins.h"
-#include "pods/pod_defaults.h"
-#include "runtime_classes.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/admission/runtime_classes.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/pod_defaults.h"
 
 json_t *admission_decode(struct api *api, const struct model_kind_info *kind, json_t *json,
                          enum model_unknown unknown, struct model_issues *ret_issues)

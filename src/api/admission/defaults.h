@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_DEFAULTS_H
 #define SHOAL_API_ADMISSION_DEFAULTS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Like `model_admission_defaults`, but also for an object in the kind's legacy version. The result
  * is in the current version. */

@@ -5,8 +5,8 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
-#include "plugins.h"
-#include "resource/resource.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/resource/resource.h"
 
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json)
 {

@@ -2,12 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admit.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "src/api/admission/admit.h"
 
 static void add_text(const struct api_request *request, const char *name, json_t *options)
 {

@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_ADMISSION_PLUGINS_H
 #define SHOAL_API_ADMISSION_PLUGINS_H
 
-#include "request/request.h"
-#include "write/stages.h"
+#include "src/api/request/request.h"
+#include "src/api/write/stages.h"
 
 /* ---- limit_ranges.c */
 /* Applies the defaults of the namespace's LimitRanges to a document before validation. */

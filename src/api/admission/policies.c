@@ -1,6 +1,6 @@
 /* Evaluates each binding that matches a request, once for each of its parameters. The step yields
  * to the event loop between evaluations. */
-#include "policies.h"
+#include "src/api/admission/policies.h"
 
 #include <string.h>
 
@@ -9,9 +9,9 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "custom/custom.h"
 #include "model/admission/policy.h"
 #include "model/encoding/json_field.h"
+#include "src/api/custom/custom.h"
 
 struct progress {
     json_t *bindings; /* As they were when the step began. */

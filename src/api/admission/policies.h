@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_POLICIES_H
 #define SHOAL_API_ADMISSION_POLICIES_H
 
-#include "step.h"
+#include "src/api/admission/step.h"
 
 /* ---- policies.c */
 extern const struct admission_step policies_step;

@@ -1,14 +1,14 @@
 /* The stored policies and bindings, and who may write them. */
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "custom/definitions.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
-#include "policies.h"
+#include "src/api/admission/policies.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/lookup/lookup.h"
 
 /* ---- Reading */
 

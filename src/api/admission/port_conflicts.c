@@ -1,4 +1,4 @@
-#include "port_conflicts.h"
+#include "src/api/admission/port_conflicts.h"
 
 #include <string.h>
 
@@ -6,7 +6,6 @@
 #include "api/ingress.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_slice.h"
@@ -17,6 +16,7 @@
 #include "service/port_requests.h"
 #include "shoal/gateways.h"
 #include "shoal/quarantine.h"
+#include "src/api/lookup/lookup.h"
 
 struct write_check {
     struct api *api;

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_PORT_CONFLICTS_H
 #define SHOAL_API_ADMISSION_PORT_CONFLICTS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Checks an Ingress's hosts and namespace budget, a LoadBalancer Service's ports, or a workload's
  * host ports. Sends an error response and returns false on denial. */

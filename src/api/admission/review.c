@@ -9,11 +9,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "calls/call.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
-#include "webhooks.h"
+#include "src/api/admission/webhooks.h"
+#include "src/api/calls/call.h"
 
 #define REVIEW_V1      "admission.k8s.io/v1"
 #define REVIEW_V1BETA1 "admission.k8s.io/v1beta1"

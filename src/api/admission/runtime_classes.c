@@ -1,14 +1,14 @@
-#include "runtime_classes.h"
+#include "src/api/admission/runtime_classes.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/admission/runtime_class.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
-#include "resource/resource.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/resource/resource.h"
 
 static json_t *pod_spec_of(const struct model_kind_info *kind, const json_t *object)
 {

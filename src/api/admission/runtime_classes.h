@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_RUNTIME_CLASSES_H
 #define SHOAL_API_ADMISSION_RUNTIME_CLASSES_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Adds the values of the pod's class to a document before validation. */
 void runtime_class_complete(struct api *api, const struct resource_path *path, json_t *json);

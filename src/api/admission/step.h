@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_STEP_H
 #define SHOAL_API_ADMISSION_STEP_H
 
-#include "chain.h"
+#include "src/api/admission/chain.h"
 
 struct admission_chain {
     struct api *api;

@@ -1,13 +1,13 @@
-#include "versions.h"
+#include "src/api/admission/versions.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "custom/custom.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "resource/resource.h"
+#include "src/api/custom/custom.h"
+#include "src/api/resource/resource.h"
 
 const struct model_kind_info *versions_find_kind(struct api *api, const char *api_version,
                                                  const char *resource)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_VERSIONS_H
 #define SHOAL_API_ADMISSION_VERSIONS_H
 
-#include "step.h"
+#include "src/api/admission/step.h"
 
 /* Returns the kind that serves `resource` in `api_version`, or NULL. It is valid until the next
  * `api_tick`. */

@@ -1,20 +1,20 @@
 /* Calls the mutating webhooks one after another, and the validating ones in parallel. */
-#include "webhooks.h"
+#include "src/api/admission/webhooks.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "defaults.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/patch/patch.h"
-#include "request/failures.h"
-#include "versions.h"
+#include "src/api/admission/defaults.h"
+#include "src/api/admission/versions.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/failures.h"
 
 /* The validating webhooks that one request calls at a time. Each call holds a copy of the objects.
  */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMISSION_WEBHOOKS_H
 #define SHOAL_API_ADMISSION_WEBHOOKS_H
 
-#include "step.h"
+#include "src/api/admission/step.h"
 
 /* ---- configurations.c */
 struct webhooks *webhooks_new(void);

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_AGGREGATION_AGGREGATION_H
 #define SHOAL_API_AGGREGATION_AGGREGATION_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* The identity of Shoal's own requests. Extension servers allow this group everything. */
 #define AGGREGATION_MASTERS "system:masters"

@@ -2,19 +2,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "aggregation.h"
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "calls/destination.h"
-#include "changes/changes.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
 #include "service/service.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/calls/destination.h"
+#include "src/api/changes/changes.h"
 
 /* As in kube-apiserver. */
 #define CHECK_INTERVAL_MS 30000

@@ -1,5 +1,5 @@
 /* Executes the effects of the alerts controller: scans for problems, and posts to receivers. */
-#include "alerter.h"
+#include "src/api/alerts/alerter.h"
 
 #include "alerts/alerts.h"
 #include "api/host/node.h"
@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "problems/problems.h"
+#include "src/api/problems/problems.h"
 #include <stdio.h>
 
 #include "api/alerts.h"

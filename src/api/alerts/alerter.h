@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ALERTS_ALERTER_H
 #define SHOAL_API_ALERTS_ALERTER_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- alerter.c: executes the controller's effects */
 struct alerter *alerter_new(struct api *api);

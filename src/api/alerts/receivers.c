@@ -3,20 +3,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/entries.h"
-#include "alerter.h"
 #include "api/vault.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
 #include "model/validation/name.h"
-#include "request/pending.h"
 #include "shoal/alerts.h"
+#include "src/api/admin/entries.h"
+#include "src/api/alerts/alerter.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
 
 #define URL_BYTES_MAX     2048
 #define ALERTMANAGER_PATH "/api/v2/alerts"

@@ -1,5 +1,5 @@
 /* Audit policies. Rules match as in Kubernetes (k8s.io/apiserver/pkg/audit/policy). */
-#include "policy.h"
+#include "src/api/audit/policy.h"
 
 #include <string.h>
 

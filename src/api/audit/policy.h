@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "auth/roles.h"
+#include "src/api/auth/roles.h"
 
 /* Each level includes the preceding ones. */
 enum audit_level { AUDIT_NONE, AUDIT_METADATA, AUDIT_REQUEST, AUDIT_REQUEST_RESPONSE };

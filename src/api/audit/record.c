@@ -1,12 +1,11 @@
 /* Writes the audit records of a request, at the stages at which kube-apiserver does. */
-#include "record.h"
+#include "src/api/audit/record.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "api/token.h"
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -15,7 +14,8 @@
 #include "model/encoding/protobuf.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
-#include "policy.h"
+#include "src/api/audit/policy.h"
+#include "src/api/auth/authorize.h"
 
 /* A larger request or response object is left out. Decoding one takes about a millisecond. */
 #define AUDIT_OBJECT_BYTES_MAX ((size_t)64 << 10)

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_AUDIT_RECORD_H
 #define SHOAL_API_AUDIT_RECORD_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* The request's headers have been parsed, and its user and route are known. */
 void audit_on_head(struct api_request *request);

@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "api/token.h"
-#include "authorize.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "request/routes.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/request/routes.h"
 
 static const struct model_kind_info *kind_of(const char *group, const char *plural)
 {

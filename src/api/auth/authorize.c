@@ -1,11 +1,11 @@
 /* Authorizes requests and formats the denial messages. */
-#include "authorize.h"
+#include "src/api/auth/authorize.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "rbac.h"
-#include "trust.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/auth/trust.h"
 
 static const char *verb_of(const struct api_request *request, bool one)
 {

@@ -3,7 +3,7 @@
 #define SHOAL_API_AUTH_AUTHORIZE_H
 
 #include "model/object/backup_entry.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Maximum credentials. Every node reloads them all on any change, which takes 1 ms at this
  * limit. */

@@ -1,10 +1,10 @@
-#include "bearer.h"
+#include "src/api/auth/bearer.h"
 
 #include <string.h>
 #include <strings.h>
 
 #include "base/base64.h"
-#include "request/upgrade.h"
+#include "src/api/request/upgrade.h"
 
 void access_read_token(const struct api_request *request, struct buf *token)
 {

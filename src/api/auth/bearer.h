@@ -1,7 +1,7 @@
 #ifndef SHOAL_API_AUTH_BEARER_H
 #define SHOAL_API_AUTH_BEARER_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Appends the request's bearer token, if it has one. */
 void access_read_token(const struct api_request *request, struct buf *token);

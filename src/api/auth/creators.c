@@ -1,4 +1,4 @@
-#include "creators.h"
+#include "src/api/auth/creators.h"
 
 #include <string.h>
 
@@ -7,13 +7,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup_entry.h"
 #include "model/object/namespace.h"
-#include "oidc_users.h"
-#include "request/pending.h"
+#include "src/api/auth/oidc_users.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
 
 struct access_creators credential_ids(const char *name, const json_t *credential)
 {

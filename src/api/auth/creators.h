@@ -6,7 +6,7 @@
 #ifndef SHOAL_API_AUTH_CREATORS_H
 #define SHOAL_API_AUTH_CREATORS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Returns the IDs of a stored credential. It has several after a restore has merged two of one
  * name. The first is the one that new tokens get. */

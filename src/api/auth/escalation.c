@@ -3,12 +3,12 @@
 
 #include "api/tenants.h"
 #include "api/token.h"
-#include "authorize.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/revision.h"
-#include "trust.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
 
 /* Checking the account's current permissions is not enough, because it may gain bindings later. */
 bool escalation_confines_token(const struct api_request *request, const char *namespace_name,

@@ -1,4 +1,4 @@
-#include "issuer.h"
+#include "src/api/auth/issuer.h"
 
 #include <string.h>
 
@@ -8,10 +8,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/kube/shoal.h"
+#include "src/api/lookup/lookup.h"
 
 #define ISSUER_SCHEME        "https://"
 #define ISSUER_URL_CHARS_MAX 255

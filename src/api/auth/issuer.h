@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_AUTH_ISSUER_H
 #define SHOAL_API_AUTH_ISSUER_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* The Namespace and the annotation that replace TOKEN_ISSUER in the claim `iss`. */
 #define ISSUER_NAMESPACE  "kube-system"

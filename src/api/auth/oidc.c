@@ -1,4 +1,4 @@
-#include "oidc.h"
+#include "src/api/auth/oidc.h"
 
 #include <string.h>
 
@@ -6,16 +6,16 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "calls/call.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
-#include "oidc_claims.h"
-#include "oidc_users.h"
-#include "rbac.h"
-#include "rbac_index.h"
-#include "request/pending.h"
+#include "src/api/auth/oidc_claims.h"
+#include "src/api/auth/oidc_users.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/auth/rbac_index.h"
+#include "src/api/calls/call.h"
+#include "src/api/request/pending.h"
 
 /* A key that the provider has withdrawn is accepted for at most this long, if the provider
  * responds. */

@@ -4,7 +4,7 @@
 #define SHOAL_API_AUTH_OIDC_H
 
 #include "model/object/backup_entry.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 #define OIDC_PATH "/shoal/v1/oidc"
 /* The object with the settings (oidc_claims.h). */

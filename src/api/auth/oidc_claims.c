@@ -1,4 +1,4 @@
-#include "oidc_claims.h"
+#include "src/api/auth/oidc_claims.h"
 
 #include <string.h>
 

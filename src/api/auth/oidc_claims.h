@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "base/error.h"
-#include "roles.h"
+#include "src/api/auth/roles.h"
 
 /* Fails with ERROR_INVALID. */
 int oidc_settings_check(json_t *settings, struct error *error);

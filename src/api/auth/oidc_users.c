@@ -1,4 +1,4 @@
-#include "oidc_users.h"
+#include "src/api/auth/oidc_users.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
-#include "request/pending.h"
 #include "seal/digest.h"
+#include "src/api/request/pending.h"
 
 #define OIDC_USER_KEY_BYTES (sizeof(OIDC_USER_PREFIX) + 16)
 

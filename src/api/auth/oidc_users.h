@@ -5,9 +5,9 @@
 #ifndef SHOAL_API_AUTH_OIDC_USERS_H
 #define SHOAL_API_AUTH_OIDC_USERS_H
 
-#include "changes/keyset.h"
 #include "model/object/backup_entry.h"
-#include "request/request.h"
+#include "src/api/changes/keyset.h"
+#include "src/api/request/request.h"
 
 /* Followed by the first ID. The body is {"id": hex, "revoked": wall ms, "user": name}. */
 #define OIDC_USER_PREFIX PROVIDER_PREFIX "user."

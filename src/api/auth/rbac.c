@@ -1,11 +1,11 @@
-#include "rbac.h"
+#include "src/api/auth/rbac.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "api/token.h"
 #include "base/text.h"
-#include "subjects.h"
+#include "src/api/auth/subjects.h"
 
 /* ---- Subjects */
 

@@ -8,7 +8,7 @@
 #ifndef SHOAL_API_AUTH_RBAC_H
 #define SHOAL_API_AUTH_RBAC_H
 
-#include "rbac_index.h"
+#include "src/api/auth/rbac_index.h"
 
 /* The most work that one request may spend on a series of checks: about 50 ms. See
  * `rbac_index_charge`. */

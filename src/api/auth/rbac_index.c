@@ -1,4 +1,4 @@
-#include "rbac_index.h"
+#include "src/api/auth/rbac_index.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "base/tree.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/quarantine.h"
-#include "subjects.h"
+#include "src/api/auth/subjects.h"
 
 /* The limits for a namespace. They must keep a check well below a millisecond, because one change
  * can make the agent check several hundred open requests again. */

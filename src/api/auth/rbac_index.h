@@ -7,8 +7,8 @@
 #ifndef SHOAL_API_AUTH_RBAC_INDEX_H
 #define SHOAL_API_AUTH_RBAC_INDEX_H
 
-#include "kinds/cluster_roles.h"
-#include "rule_set.h"
+#include "src/api/auth/rule_set.h"
+#include "src/api/kinds/cluster_roles.h"
 
 void rbac_index_open(struct api *api);
 void rbac_index_close(struct api *api);

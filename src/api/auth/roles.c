@@ -1,4 +1,4 @@
-#include "roles.h"
+#include "src/api/auth/roles.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "rule_set.h"
+#include "src/api/auth/rule_set.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
-#include "roles.h"
+#include "src/api/auth/roles.h"
 
 struct rule_set;
 

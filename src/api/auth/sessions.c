@@ -1,25 +1,25 @@
 /* A session token is "session~SLOT~CIPHERTEXT". The ciphertext holds the original token. Its key is
  * derived from an authority key and the salt in the slot, so overwriting the slot ends the
  * session. Slots are reused and never deleted, so that logins leave no tombstones. */
-#include "sessions.h"
+#include "src/api/auth/sessions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/token.h"
-#include "authorize.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "bearer.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "rbac.h"
-#include "request/pending.h"
 #include "seal/at_rest.h"
 #include "shoal/authority_keys.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/bearer.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/request/pending.h"
 
 #define SESSION_MS (12 * UINT64_C(3600000)) /* A working day. */
 #define LINK_MS    (5 * UINT64_C(60000))

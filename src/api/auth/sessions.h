@@ -4,7 +4,7 @@
 #ifndef SHOAL_API_AUTH_SESSIONS_H
 #define SHOAL_API_AUTH_SESSIONS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 #define SESSION_PATH "/shoal/v1/session"
 /* Key prefix of session slots, followed by "NAMESPACE.NUMBER". Their body is {"ends": wall ms,

@@ -1,4 +1,4 @@
-#include "subjects.h"
+#include "src/api/auth/subjects.h"
 
 #include <stdio.h>
 #include <string.h>

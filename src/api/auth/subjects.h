@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_AUTH_SUBJECTS_H
 #define SHOAL_API_AUTH_SUBJECTS_H
 
-#include "rbac_index.h"
+#include "src/api/auth/rbac_index.h"
 
 #define SUBJECT_EVERYONE "system:authenticated"
 /* The group of all service accounts. Those of a namespace are also in this group plus ":NAME". */

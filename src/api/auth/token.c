@@ -1,9 +1,9 @@
 #include "api/token.h"
 
 #include "api/token_keys.h"
-#include "issuer.h"
-#include "kinds/implicit.h"
 #include "model/encoding/json_field.h"
+#include "src/api/auth/issuer.h"
+#include "src/api/kinds/implicit.h"
 
 static json_t *payload_of(const struct token_claims *claims, const char *issuer)
 {

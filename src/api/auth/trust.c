@@ -1,4 +1,4 @@
-#include "trust.h"
+#include "src/api/auth/trust.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,17 +9,17 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
 #include "model/pod/identity.h"
-#include "pods/pod_status.h"
-#include "rbac.h"
 #include "shoal/quarantine.h"
-#include "subjects.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/auth/subjects.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/pod_status.h"
 
 #define GRANT_OPTIONS_BYTES_MAX 512
 

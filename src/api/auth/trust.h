@@ -8,7 +8,7 @@
 
 #include "model/admission/grants.h"
 #include "model/admission/pod_security.h"
-#include "rbac_index.h"
+#include "src/api/auth/rbac_index.h"
 
 #define TRUST_LABEL_KEY MODEL_POD_SECURITY_PREFIX "enforce"
 #define TRUST_LABEL     TRUST_LABEL_KEY "=privileged"

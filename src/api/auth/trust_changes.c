@@ -6,8 +6,6 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/implicit.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -16,11 +14,13 @@
 #include "model/object/backup_entry.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "request/pending.h"
 #include "shoal/quarantine.h"
-#include "subjects.h"
-#include "trust.h"
-#include "write/stages.h"
+#include "src/api/auth/subjects.h"
+#include "src/api/auth/trust.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
+#include "src/api/write/stages.h"
 
 /* A binding that is older than this is not part of the manifests that are being applied. */
 #define INSTALLATION_MS_MAX 600000

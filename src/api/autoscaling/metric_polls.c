@@ -3,21 +3,21 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "api/host/metrics.h"
 #include "api/peer_target.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "calls/call.h"
-#include "kinds/kinds.h"
-#include "metric_polls.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/schema/limits.h"
 #include "shoal/autoscaling.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/autoscaling/metric_polls.h"
+#include "src/api/calls/call.h"
+#include "src/api/kinds/kinds.h"
 
 #define CUSTOM_GROUP   "custom.metrics.k8s.io"
 #define EXTERNAL_GROUP "external.metrics.k8s.io"

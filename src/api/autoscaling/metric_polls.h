@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_AUTOSCALING_METRIC_POLLS_H
 #define SHOAL_API_AUTOSCALING_METRIC_POLLS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 struct metric_polls *metric_polls_new(struct api *api);
 void metric_polls_free(struct metric_polls *polls);

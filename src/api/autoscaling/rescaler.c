@@ -1,4 +1,4 @@
-#include "rescaler.h"
+#include "src/api/autoscaling/rescaler.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -6,13 +6,13 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "shoal/autoscaling.h"
+#include "src/api/kinds/kinds.h"
 
 /* Between rounds after a change of a decision, and while any autoscaler has a custom target. */
 #define SOON_MS    1000

@@ -4,7 +4,7 @@
 #ifndef SHOAL_API_AUTOSCALING_RESCALER_H
 #define SHOAL_API_AUTOSCALING_RESCALER_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 /* The user of these writes, as in Kubernetes. Its permissions are those of an administrator, but a
  * tenant may have written the autoscaler, so admission does not treat it as one. */

@@ -4,8 +4,8 @@
 #ifndef SHOAL_API_BACKENDS_BACKEND_H
 #define SHOAL_API_BACKENDS_BACKEND_H
 
-#include "lookup/text_table.h"
-#include "resource/resource.h"
+#include "src/api/lookup/text_table.h"
+#include "src/api/resource/resource.h"
 
 /* ---- The interface of a backend. Each call leads to exactly one callback, possibly before it
  * returns. Arguments are borrowed for the duration of a call or callback. */

@@ -1,11 +1,11 @@
-#include "cache.h"
+#include "src/api/backends/cache.h"
 
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "changes/changes.h"
-#include "events/events.h"
-#include "leases/leases.h"
+#include "src/api/changes/changes.h"
+#include "src/api/events/events.h"
+#include "src/api/leases/leases.h"
 
 static const struct backend *const backends[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_EVENT] = &events_backend, [MODEL_KIND_LEASE] = &leases_backend};

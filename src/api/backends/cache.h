@@ -6,7 +6,7 @@
 #ifndef SHOAL_API_BACKENDS_CACHE_H
 #define SHOAL_API_BACKENDS_CACHE_H
 
-#include "backend.h"
+#include "src/api/backends/backend.h"
 
 /* How long objects and scopes stay after their last use. A client has this long between a list and
  * its watch. */

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "cache.h"
-#include "watch/watches.h"
+#include "src/api/backends/cache.h"
+#include "src/api/watch/watches.h"
 
 struct waiter {
     TAILQ_ENTRY(waiter) link;

@@ -5,9 +5,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "cache.h"
-#include "changes/change_log.h"
-#include "changes/changes.h"
+#include "src/api/backends/cache.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/changes/changes.h"
 
 #define SCOPES_MAX 1024
 /* The pause between two polls of a scope is POLL_MS plus POLL_FACTOR times the duration of the

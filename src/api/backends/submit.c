@@ -4,20 +4,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cache.h"
-#include "changes/changes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
-#include "request/failures.h"
-#include "watch/flush.h"
-#include "write/delete.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/backends/cache.h"
+#include "src/api/changes/changes.h"
+#include "src/api/request/failures.h"
+#include "src/api/watch/flush.h"
+#include "src/api/write/delete.h"
 
 /* How often the deletion of one item of a collection is tried while the item keeps changing. */
 #define DELETE_ATTEMPTS_MAX 16

@@ -1,6 +1,6 @@
 /* A call waits until the limits admit it, runs on a link, and is then reported as `struct work`. A
  * link is a connection. It belongs to one call, or is idle. */
-#include "call.h"
+#include "src/api/calls/call.h"
 
 #include <string.h>
 
@@ -8,11 +8,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
-#include "destination.h"
 #include "http1/request.h"
 #include "http1/response.h"
-#include "request/request.h"
 #include "seal/digest.h"
+#include "src/api/calls/destination.h"
+#include "src/api/request/request.h"
 
 /* Idle links are closed before most servers would close them. Each holds about 50 kB. */
 #define IDLE_MS        30000

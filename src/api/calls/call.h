@@ -4,7 +4,7 @@
 #ifndef SHOAL_API_CALLS_CALL_H
 #define SHOAL_API_CALLS_CALL_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 /* Limits on calls in progress. Further calls wait, and their timeout runs meanwhile. A server that
  * hangs can occupy only a quarter of the total. */

@@ -1,4 +1,4 @@
-#include "destination.h"
+#include "src/api/calls/destination.h"
 
 #include <string.h>
 

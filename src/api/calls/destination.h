@@ -3,7 +3,7 @@
 #define SHOAL_API_CALLS_DESTINATION_H
 
 #include "api/host/https.h"
-#include "call.h"
+#include "src/api/calls/call.h"
 
 /* See `struct api_https_target`. `path` is escaped, and may be empty. */
 struct call_destination {

@@ -1,4 +1,4 @@
-#include "change_log.h"
+#include "src/api/changes/change_log.h"
 
 #include <string.h>
 

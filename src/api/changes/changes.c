@@ -1,7 +1,7 @@
 /* Queues the reports of changed objects, one per object, and decides when they are rendered.
  * Normally that is at the end of the step that caused them, so that every change is logged. Only
  * when rendering exceeds its time budget do reports wait, and later ones merge into them. */
-#include "changes.h"
+#include "src/api/changes/changes.h"
 
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "notes.h"
+#include "src/api/changes/notes.h"
 
 static int compare(const struct note *a, const struct note *b)
 {

@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_CHANGES_CHANGES_H
 #define SHOAL_API_CHANGES_CHANGES_H
 
-#include "change_log.h"
-#include "request/request.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/request/request.h"
 
 struct model_query;
 

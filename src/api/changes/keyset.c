@@ -1,4 +1,4 @@
-#include "keyset.h"
+#include "src/api/changes/keyset.h"
 
 #include "base/memory.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_CHANGES_NOTES_H
 #define SHOAL_API_CHANGES_NOTES_H
 
-#include "changes.h"
+#include "src/api/changes/changes.h"
 
 /* About 70,000 reports. A kind that exceeds this limit is cleared, so its watches expire. */
 #define NOTES_BYTES_MAX ((size_t)16 << 20)

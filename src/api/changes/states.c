@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "changes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/selectors.h"
 #include "seal/at_rest.h"
+#include "src/api/changes/changes.h"
 
 uint64_t render_uid_hash(const json_t *item)
 {

@@ -1,5 +1,5 @@
 /* Calls conversion webhooks. */
-#include "conversion.h"
+#include "src/api/custom/conversion.h"
 
 #include <string.h>
 
@@ -8,15 +8,15 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "calls/call.h"
-#include "definitions.h"
-#include "lookup/lookup.h"
 #include "model/custom/object.h"
 #include "model/custom/review.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
+#include "src/api/calls/call.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/lookup/lookup.h"
 
 /* Kubernetes waits 30 s. This is shorter, so that the client receives the cause before its request
  * times out. */

@@ -7,7 +7,7 @@
 #define SHOAL_API_CUSTOM_CONVERSION_H
 
 #include "model/patch/managed_fields.h"
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* If a presented object's status is in another version than the rest, this member of "shoal" has
  * that apiVersion. */

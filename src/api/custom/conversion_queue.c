@@ -2,9 +2,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "conversion.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_writer.h"
+#include "src/api/custom/conversion.h"
 
 /* A batch ends at either limit. The response is parsed in one event loop iteration. */
 #define BATCH_COUNT 100

@@ -3,11 +3,11 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "conversion.h"
-#include "definitions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "write/stages.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/write/stages.h"
 
 json_t *conversion_failure_status(const char *failure)
 {

@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_CUSTOM_CUSTOM_H
 #define SHOAL_API_CUSTOM_CUSTOM_H
 
-#include "conversion.h"
-#include "definitions.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/custom/definitions.h"
 
 /* ---- objects.c */
 /* Prepares a request for its handler. */

@@ -8,13 +8,13 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/status_register.h"
+#include "src/api/custom/custom.h"
 
 /* ---- status.storedVersions. A write that changes the storage version records the list in the
  * body, and a client replaces it through the stored status. */

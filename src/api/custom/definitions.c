@@ -1,4 +1,4 @@
-#include "definitions.h"
+#include "src/api/custom/definitions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,12 +11,12 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "local_groups.h"
 #include "model/encoding/json_slice.h"
-#include "request/pending.h"
 #include "shoal/coordinator.h"
 #include "shoal/quarantine.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/local_groups.h"
+#include "src/api/request/pending.h"
 
 /* A parsed value takes about 200 bytes. The largest schemas in use have about 26,000. */
 #define CACHE_VALUES_MAX 50000

@@ -7,7 +7,7 @@
 #define SHOAL_API_CUSTOM_DEFINITIONS_H
 
 #include "model/custom/definition.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 struct definition {
     struct model_definition model; /* First, so that a kind leads back here. */

@@ -2,11 +2,11 @@
 #include <stdio.h>
 
 #include "base/json_foreach.h"
-#include "changes/changes.h"
-#include "definitions.h"
-#include "local_groups.h"
 #include "model/encoding/json_field.h"
 #include "shoal/quarantine.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/custom/local_groups.h"
 
 const struct review_resource review_resources[] = {
     {"authentication.k8s.io", "SelfSubjectReview", "selfsubjectreview", false},

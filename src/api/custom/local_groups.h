@@ -3,7 +3,7 @@
 #define SHOAL_API_CUSTOM_LOCAL_GROUPS_H
 
 #include "model/object/scale_decision.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Resource metrics (metrics/usage.c). */
 #define METRICS_GROUP   MODEL_RESOURCE_METRICS_GROUP

@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/status_register.h"
+#include "src/api/custom/custom.h"
 
 static void warn_of_deprecation(struct api_request *request, const struct model_kind_info *kind)
 {

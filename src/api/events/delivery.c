@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "events_internal.h"
-#include "lookup/lookup.h"
+#include "src/api/events/events_internal.h"
+#include "src/api/lookup/lookup.h"
 
 /* An entry's mark is one of these, or the identity of the holders that have it. */
 enum { UNDELIVERED, IN_TRANSIT };

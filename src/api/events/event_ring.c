@@ -1,4 +1,4 @@
-#include "event_ring.h"
+#include "src/api/events/event_ring.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
+#include "src/api/kinds/kinds.h"
 
 struct entry {
     const struct model_kind_info *kind, *owner_kind;

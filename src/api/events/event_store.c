@@ -1,4 +1,4 @@
-#include "event_store.h"
+#include "src/api/events/event_store.h"
 
 #include <string.h>
 

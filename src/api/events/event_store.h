@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_EVENTS_EVENT_STORE_H
 #define SHOAL_API_EVENTS_EVENT_STORE_H
 
-#include "lookup/text_table.h"
 #include "model/kind.h"
+#include "src/api/lookup/text_table.h"
 
 /* An Event expires this long after its last write, as in Kubernetes. */
 #define EVENT_KEEP_MS 3600000

@@ -9,11 +9,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "event_ring.h"
-#include "events_internal.h"
-#include "history/history.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "src/api/events/event_ring.h"
+#include "src/api/events/events_internal.h"
+#include "src/api/history/history.h"
+#include "src/api/lookup/lookup.h"
 
 /* Limit for a list of all namespaces, which the nodes share equally. */
 #define LIST_BYTES_MAX ((size_t)32 << 20)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_EVENTS_EVENTS_H
 #define SHOAL_API_EVENTS_EVENTS_H
 
-#include "backends/backend.h"
+#include "src/api/backends/backend.h"
 
 /* ---- events.c */
 extern const struct backend events_backend;

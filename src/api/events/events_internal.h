@@ -3,8 +3,8 @@
 #define SHOAL_API_EVENTS_EVENTS_INTERNAL_H
 
 #include "api/peer_target.h"
-#include "event_store.h"
-#include "events.h"
+#include "src/api/events/event_store.h"
+#include "src/api/events/events.h"
 
 #define HOLDERS_MAX 2
 /* How long a first request waits for other nodes. */

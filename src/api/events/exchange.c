@@ -6,10 +6,10 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "events_internal.h"
 #include "http1/response.h"
 #include "model/encoding/json_field.h"
-#include "peers/peer_request.h"
+#include "src/api/events/events_internal.h"
+#include "src/api/peers/peer_request.h"
 
 /* Limit for concurrent requests, each of which uses a tunnel. */
 #define OPEN_MAX           16

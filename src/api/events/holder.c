@@ -6,9 +6,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "events_internal.h"
-#include "history/history.h"
 #include "shoal/leases.h"
+#include "src/api/events/events_internal.h"
+#include "src/api/history/history.h"
 
 bool held_is_obsolete(struct events *events, const char *namespace_name,
                       const struct text_entry *entry)

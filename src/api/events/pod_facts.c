@@ -1,4 +1,4 @@
-#include "pod_facts.h"
+#include "src/api/events/pod_facts.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,12 +9,12 @@
 #include "base/pod_rules.h"
 #include "base/status/kept_files.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
+#include "src/api/lookup/lookup.h"
 
 #define TEXT_BYTES_MAX 1024
 

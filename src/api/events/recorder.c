@@ -1,5 +1,5 @@
-#include "recorder.h"
-#include "kinds/kinds.h"
+#include "src/api/events/recorder.h"
+#include "src/api/kinds/kinds.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,16 +10,16 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/tree.h"
-#include "events.h"
-#include "lookup/lookup.h"
 #include "model/decode/ingress.h"
 #include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
-#include "pod_facts.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
 #include "shoal/queue.h"
+#include "src/api/events/events.h"
+#include "src/api/events/pod_facts.h"
+#include "src/api/lookup/lookup.h"
 
 /* A member's death is reported by this many live nodes: the next ones after it in ID order. */
 #define WITNESSES_COUNT 3

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_EVENTS_RECORDER_H
 #define SHOAL_API_EVENTS_RECORDER_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 struct recorder;
 

@@ -3,8 +3,8 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "floating.h"
 #include "model/decode/address_pool.h"
+#include "src/api/floating/floating.h"
 
 /* ---- Status */
 

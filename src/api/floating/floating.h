@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_FLOATING_FLOATING_H
 #define SHOAL_API_FLOATING_FLOATING_H
 
-#include "kinds/kinds.h"
 #include "shoal/floating.h"
+#include "src/api/kinds/kinds.h"
 
 /* ---- address_pools.c */
 json_t *addresspool_status(struct api *api, const struct store_object *object);

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "floating.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
+#include "src/api/floating/floating.h"
 
 struct assignment {
     struct api_request *request;

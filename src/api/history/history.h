@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_HISTORY_HISTORY_H
 #define SHOAL_API_HISTORY_HISTORY_H
 
-#include "history_store.h"
-#include "request/request.h"
+#include "src/api/history/history_store.h"
+#include "src/api/request/request.h"
 
 /* The partitions are named SECTION/NAMESPACE/SCOPE/, where SCOPE tells a namespace from an earlier
  * one with its name. The node's own usage is in "usage///". */

@@ -1,4 +1,4 @@
-#include "history_store.h"
+#include "src/api/history/history_store.h"
 
 #include "base/bytes.h"
 #include "base/memory.h"

@@ -12,12 +12,12 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "history.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
-#include "peers/gather.h"
-#include "streams/log_origin.h"
+#include "src/api/history/history.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/peers/gather.h"
+#include "src/api/streams/log_origin.h"
 
 #define HISTORY_STEPS_MAX (HISTORY_KEEP_MS / 1000 / HISTORY_STEP_S + 1)
 /* The warnings in one node's page, and in the pages of all nodes together. */

@@ -9,12 +9,12 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "history.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/pod/identity.h"
-#include "streams/log_origin.h"
+#include "src/api/history/history.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/streams/log_origin.h"
 
 /* An entry that would name more objects names only the latest ones. */
 #define SUBJECTS_BYTES_MAX        512

@@ -4,8 +4,8 @@
 
 #include "base/hash.h"
 #include "base/integer.h"
-#include "implicit.h"
 #include "model/decode/address_pool.h"
+#include "src/api/kinds/implicit.h"
 
 /* Maximum number of nodes used as endpoints. */
 #define ENDPOINTS_MAX 16

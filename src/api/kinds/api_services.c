@@ -4,17 +4,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "base/bytes.h"
 #include "base/compare.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "custom/local_groups.h"
-#include "implicit.h"
-#include "kinds.h"
 #include "model/object/scale_decision.h"
 #include "shoal/quarantine.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/custom/local_groups.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
 
 static const char *group_of(const char *name)
 {

@@ -1,20 +1,20 @@
 /* Presents autoscaler decisions in the target's replica count and in the autoscaler's status. */
-#include "autoscalers.h"
+#include "src/api/kinds/autoscalers.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
-#include "custom/definitions.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
-#include "scale.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/kinds/scale.h"
+#include "src/api/lookup/lookup.h"
 
 const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *reference,
                                                  const char *api_version_default)

@@ -1,4 +1,4 @@
-#include "cluster_roles.h"
+#include "src/api/kinds/cluster_roles.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,12 +7,12 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "implicit.h"
-#include "lookup/lookup.h"
 #include "model/admission/request.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "src/api/changes/changes.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/lookup/lookup.h"
 
 #define GROUP        "rbac.authorization.k8s.io"
 #define PREFIX       "clusterroles." GROUP "//"

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_KINDS_CLUSTER_ROLES_H
 #define SHOAL_API_KINDS_CLUSTER_ROLES_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* The permissions of a Role or ClusterRole: those of `level`, plus `rules`. */
 struct role {

@@ -1,5 +1,5 @@
-#include "disruption_budgets.h"
-#include "kinds.h"
+#include "src/api/kinds/disruption_budgets.h"
+#include "src/api/kinds/kinds.h"
 
 #include <stdio.h>
 #include <string.h>

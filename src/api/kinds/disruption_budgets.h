@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_KINDS_DISRUPTION_BUDGETS_H
 #define SHOAL_API_KINDS_DISRUPTION_BUDGETS_H
 
-#include "api_internal.h"
 #include "model/decode/disruption_budget.h"
+#include "src/api/api_internal.h"
 
 /* The budgets that select a pod. */
 struct match {

@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_KINDS_ENDPOINTS_H
 #define SHOAL_API_KINDS_ENDPOINTS_H
 
-#include "api_internal.h"
 #include "service/service.h"
+#include "src/api/api_internal.h"
 
 /* Maximum slices per Service. Each distinct set of ports, such as during a rollout, needs a
  * slice. */

@@ -5,19 +5,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "api/api_service.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "changes/notes.h"
-#include "endpoints.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "status/status.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/changes/notes.h"
+#include "src/api/kinds/endpoints.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/status/status.h"
 
 /* A generated object changes with the pods while its Service keeps its version, so its own version
  * includes a hash of its content. Part of the hash goes into the milliseconds, which makes a

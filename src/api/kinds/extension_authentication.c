@@ -1,9 +1,9 @@
 /* The objects in kube-system from which an extension server learns how to recognize the front
  * proxy. They are read-only, because whoever sets the CA can name any user to these servers. */
-#include "aggregation/aggregation.h"
 #include "api/host/https.h"
 #include "base/bytes.h"
-#include "implicit.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/kinds/implicit.h"
 
 #define NAME "extension-apiserver-authentication"
 

@@ -1,4 +1,4 @@
-#include "implicit.h"
+#include "src/api/kinds/implicit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,10 +7,10 @@
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "shoal/quarantine.h"
+#include "src/api/changes/changes.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 const struct implicit *implicit_next(const struct model_kind_info *kind, const char *namespace_name,
                                      const struct implicit *after)

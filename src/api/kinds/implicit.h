@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_KINDS_IMPLICIT_H
 #define SHOAL_API_KINDS_IMPLICIT_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 struct implicit {
     const char *namespace_name; /* NULL if every namespace has the object, or its kind has none. */

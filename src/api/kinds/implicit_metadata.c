@@ -3,11 +3,11 @@
 
 #include "api/host/keys.h"
 #include "base/hash.h"
-#include "implicit.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
-#include "request/request.h"
 #include "shoal/quarantine.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/request/request.h"
 
 bool implicit_key_of(const struct resource_path *path, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {

@@ -6,7 +6,6 @@
 
 #include "api/host/ingress.h"
 #include "api/vault.h"
-#include "autoscalers.h"
 #include "base/address.h"
 #include "base/array.h"
 #include "base/base64.h"
@@ -14,11 +13,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "floating/floating.h"
 #include "htpasswd/htpasswd.h"
-#include "ingress_faults.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -27,6 +22,11 @@
 #include "service/gateway.h"
 #include "service/ingress.h"
 #include "shoal/certificates.h"
+#include "src/api/floating/floating.h"
+#include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/ingress_faults.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 /* Limits for one TLS Secret. A typical chain has three certificates of 2 KiB, and each takes 1 ms
  * to parse. */

@@ -1,4 +1,4 @@
-#include "jobs.h"
+#include "src/api/kinds/jobs.h"
 
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"

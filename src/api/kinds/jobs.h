@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_KINDS_JOBS_H
 #define SHOAL_API_KINDS_JOBS_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* Hooks for `struct api_kind`. */
 void job_enrich(struct api *api, const struct store_object *object, json_t *json);

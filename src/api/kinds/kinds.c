@@ -1,21 +1,21 @@
 /* The table of the hooks that read and present each kind. A kind without an entry is a plain stored
  * object. */
-#include "kinds.h"
-#include "aggregation/aggregation.h"
-#include "cluster_roles.h"
-#include "custom/custom.h"
-#include "events/events.h"
-#include "floating/floating.h"
-#include "implicit.h"
-#include "jobs.h"
-#include "leases/leases.h"
-#include "lookup/lookup.h"
+#include "src/api/kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
 #include "model/object/revision.h"
 #include "model/pod/qos.h"
-#include "pods/mirrors.h"
-#include "pods/pod_defaults.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/custom/custom.h"
+#include "src/api/events/events.h"
+#include "src/api/floating/floating.h"
+#include "src/api/kinds/cluster_roles.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/jobs.h"
+#include "src/api/leases/leases.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/mirrors.h"
+#include "src/api/pods/pod_defaults.h"
 
 /* Moves the revision number to its annotation. This also ensures that the annotations map exists,
  * which clients need because they roll back by replacing it. */

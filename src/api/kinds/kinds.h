@@ -4,7 +4,7 @@
 
 #include "model/kube/kubernetes.h"
 #include "model/object/namespace.h"
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* ---- Pods, Nodes, Namespaces and Ingresses. JSON results are new references. */
 bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,

@@ -3,11 +3,11 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
-#include "custom/definitions.h"
-#include "kinds.h"
 #include "model/kube/shoal.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/kinds/kinds.h"
 
 /* Limits the work and the text of the conditions. The counts are lower bounds beyond this. */
 #define COUNTED_MAX 500

@@ -1,9 +1,9 @@
 /* Serves Namespaces. The four standard Kubernetes namespaces exist implicitly. */
 
-#include "implicit.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/object/namespace.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 static json_t *present_builtin(struct api *api, const char *name)
 {

@@ -8,8 +8,6 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/node_health.h"
 #include "model/pod/huge_pages.h"
@@ -17,7 +15,9 @@
 #include "model/units/quantity.h"
 #include "model/validation/node.h"
 #include "shoal/quarantine.h"
-#include "status/status.h"
+#include "src/api/changes/changes.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/status/status.h"
 
 static json_t *resources(const struct wire_resources *amounts)
 {

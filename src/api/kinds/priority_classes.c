@@ -2,9 +2,9 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/decode/priority.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 static json_t *present_builtin(size_t index)
 {

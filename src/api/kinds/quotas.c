@@ -2,12 +2,12 @@
 #include "model/admission/quota.h"
 
 #include "base/json_foreach.h"
-#include "implicit.h"
-#include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/quotas.h"
-#include "write/write.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/write/write.h"
 
 /* Returns a new list of the keys of the namespace's implicit objects. */
 static json_t *list_implicit(struct api *api, const char *namespace_name)

@@ -4,18 +4,18 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "aggregation/aggregation.h"
 #include "api/host/node.h"
 #include "api/token.h"
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "implicit.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
 #include "shoal/authority_keys.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/changes/changes.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/lookup/lookup.h"
 
 #define ROOT_CA "kube-root-ca.crt"
 

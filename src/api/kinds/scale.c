@@ -1,4 +1,4 @@
-#include "scale.h"
+#include "src/api/kinds/scale.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "model/custom/definition.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_KINDS_SCALE_H
 #define SHOAL_API_KINDS_SCALE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* The dotted paths of the fields that a Scale shows. */
 struct scale_paths {

@@ -1,13 +1,13 @@
 /* Shows the decisions of autoscalers in their targets. */
 #include <string.h>
 
-#include "autoscalers.h"
 #include "base/text.h"
-#include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/scale_decision.h"
+#include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/kinds.h"
 
 const struct store_object *autoscaled_decision(struct api *api, const char *target)
 {

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "api/host/node.h"
-#include "autoscalers.h"
 #include "base/address.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -14,15 +13,16 @@
 #include "base/json_text.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
-#include "floating/floating.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/implied.h"
 #include "service/limits.h"
 #include "service/service.h"
+#include "src/api/floating/floating.h"
+#include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 static const struct services *table_of(struct api *api)
 {

@@ -1,9 +1,9 @@
 /* The built-in StorageClass (docs/adr/0193). */
 #include "shoal/storage_classes.h"
-#include "implicit.h"
 #include "model/object/annotation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
+#include "src/api/kinds/implicit.h"
 
 /* Some clients fail if they find two default classes. */
 static void fill_storage_class(struct api *api, json_t *object)

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 #define WARNINGS_MAX 5
 /* Do not warn about unscheduled pods for this long after a write. */

@@ -8,11 +8,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "leases.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "shoal/leases.h"
+#include "src/api/leases/leases.h"
 
 #define PREFIX "leases/"
 #define TOKEN  "shoal.dev/fencing-token"

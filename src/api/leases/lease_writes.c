@@ -1,4 +1,4 @@
-#include "lease_writes.h"
+#include "src/api/leases/lease_writes.h"
 
 #include <inttypes.h>
 #include <stdbool.h>

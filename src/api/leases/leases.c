@@ -1,6 +1,6 @@
 /* The backend of Leases. Every read and write goes to a majority of the voters. A write reads the
  * register, compares the object's version, and then replaces that value by compare-and-set. */
-#include "leases.h"
+#include "src/api/leases/leases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,10 +8,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "request/pending.h"
-#include "status/status.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
+#include "src/api/status/status.h"
 
 /* Arena limit for the largest list, 16,384 registers. Their contents are not copied. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)

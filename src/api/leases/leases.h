@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_LEASES_LEASES_H
 #define SHOAL_API_LEASES_LEASES_H
 
-#include "backends/backend.h"
-#include "lease_writes.h"
+#include "src/api/backends/backend.h"
+#include "src/api/leases/lease_writes.h"
 
 /* ---- leases.c */
 extern const struct backend leases_backend;

@@ -3,10 +3,10 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "lookup.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
+#include "src/api/changes/changes.h"
+#include "src/api/lookup/lookup.h"
 
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
                      char text[static MODEL_UID_TEXT_BYTES])

@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backends/cache.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "events/events.h"
-#include "leases/leases.h"
 #include "model/validation/canonical.h"
+#include "src/api/backends/cache.h"
+#include "src/api/events/events.h"
+#include "src/api/leases/leases.h"
 
 struct cache *cache_of(struct api *api, const struct model_kind_info *kind)
 {

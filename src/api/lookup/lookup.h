@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_LOOKUP_LOOKUP_H
 #define SHOAL_API_LOOKUP_LOOKUP_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- members.c */
 uint64_t relay_self(struct api *api);

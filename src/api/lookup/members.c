@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
-#include "lookup.h"
+#include "src/api/lookup/lookup.h"
 
 uint64_t relay_self(struct api *api)
 {

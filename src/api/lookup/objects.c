@@ -6,7 +6,6 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lookup.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -15,9 +14,10 @@
 #include "model/object/implied.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
-#include "request/request.h"
 #include "shoal/backups.h"
 #include "shoal/quarantine.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/request.h"
 
 const struct store_object *lookup_get(const struct core *core, const struct model_kind_info *kind,
                                       const char *namespace_name, const char *name)

@@ -1,4 +1,4 @@
-#include "rendered.h"
+#include "src/api/lookup/rendered.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,12 +9,12 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "changes/notes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "shoal/quarantine.h"
+#include "src/api/changes/notes.h"
 
 /* An entry that was used this recently is not evicted. A list that is larger than the cache would
  * otherwise displace each entry before it is used again. */

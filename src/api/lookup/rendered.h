@@ -4,8 +4,8 @@
 #ifndef SHOAL_API_LOOKUP_RENDERED_H
 #define SHOAL_API_LOOKUP_RENDERED_H
 
-#include "api_internal.h"
-#include "changes/change_log.h"
+#include "src/api/api_internal.h"
+#include "src/api/changes/change_log.h"
 
 /* About 5,000 pods. */
 #define RENDERED_BYTES_MAX ((size_t)16 << 20)

@@ -1,8 +1,8 @@
 /* Computes resource versions. */
 
-#include "changes/change_log.h"
-#include "changes/changes.h"
-#include "lookup.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/changes/changes.h"
+#include "src/api/lookup/lookup.h"
 
 static uint64_t peer_of(const struct core_member *member)
 {

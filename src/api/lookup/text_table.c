@@ -1,4 +1,4 @@
-#include "text_table.h"
+#include "src/api/lookup/text_table.h"
 
 #include <string.h>
 

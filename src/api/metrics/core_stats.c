@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "core_stats.h"
+#include "src/api/metrics/core_stats.h"
 
 #define STAT_INFO(field, name, gauge, help)                                                        \
     {name, help, gauge, offsetof(struct core_stats, field), sizeof(((struct core_stats *)0)->field)}

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_METRICS_CORE_STATS_H
 #define SHOAL_API_METRICS_CORE_STATS_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 struct stat_info {
     const char *name; /* Such as "probes_sent". The JSON key is the same in camel case. */

@@ -2,9 +2,9 @@
  * /shoal/v1/requests/here returns those of one node. */
 #include "api/host/ingress.h"
 #include "base/text.h"
-#include "metrics.h"
 #include "model/encoding/json_field.h"
-#include "peers/gather.h"
+#include "src/api/metrics/metrics.h"
+#include "src/api/peers/gather.h"
 
 /* ---- This node */
 

@@ -3,15 +3,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admission/webhooks.h"
 #include "api/host/images.h"
 #include "api/host/logs.h"
 #include "api/host/metrics.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "core_stats.h"
-#include "metrics.h"
-#include "volumes/replicas.h"
+#include "src/api/admission/webhooks.h"
+#include "src/api/metrics/core_stats.h"
+#include "src/api/metrics/metrics.h"
+#include "src/api/volumes/replicas.h"
 
 /* Writes the HELP and TYPE lines that precede a metric's samples. Counter names end in _total. */
 static void heading(struct buf *out, const char *name, bool gauge, const char *help)

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_METRICS_H
 #define SHOAL_API_METRICS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void metrics_put_backups(const struct api_host *host, struct buf *out);
 void metrics_put_pods(const struct api_host *host, struct buf *out);

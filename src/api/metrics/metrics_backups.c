@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "base/array.h"
-#include "metrics.h"
 #include "shoal/backups.h"
+#include "src/api/metrics/metrics.h"
 
 struct backup_family {
     const char *name, *help;

@@ -4,8 +4,8 @@
 #include "api/host/metrics.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
-#include "metrics.h"
 #include "model/encoding/json_field.h"
+#include "src/api/metrics/metrics.h"
 
 struct family {
     const char *name, *type, *help;

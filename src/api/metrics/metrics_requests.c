@@ -3,8 +3,8 @@
 
 #include "api/host/ingress.h"
 #include "base/array.h"
-#include "metrics.h"
 #include "shoal/certificates.h"
+#include "src/api/metrics/metrics.h"
 
 static void put_route(struct buf *out, const char *name, const struct api_requests *requests)
 {

@@ -7,12 +7,12 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "shoal/coordinator.h"
-#include "state_families.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/metrics/metrics.h"
+#include "src/api/metrics/state_families.h"
 
 struct scrape {
     struct api_request *request;

@@ -1,5 +1,5 @@
 /* The names, labels and values follow docs/metrics and internal/store of kube-state-metrics 2. */
-#include "state_families.h"
+#include "src/api/metrics/state_families.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,11 +12,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
+#include "src/api/metrics/metrics.h"
 
 /* One metric of one object or container. */
 struct sample {

@@ -10,10 +10,10 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "metrics.h"
 #include "model/encoding/json_field.h"
-#include "peers/gather.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/metrics/metrics.h"
+#include "src/api/peers/gather.h"
 
 #define API_VERSION "metrics.k8s.io/v1beta1"
 

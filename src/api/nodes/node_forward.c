@@ -1,4 +1,4 @@
-#include "node_forward.h"
+#include "src/api/nodes/node_forward.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lookup/lookup.h"
-#include "peers/peer_request.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/peers/peer_request.h"
 
 #define HEADER "Shoal-Incarnation"
 /* A Node is a few kilobytes. */

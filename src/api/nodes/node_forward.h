@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_NODES_NODE_FORWARD_H
 #define SHOAL_API_NODES_NODE_FORWARD_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void node_forward(struct api_request *request, uint64_t node);
 /* On the node that made the change, tells the forwarding node which record to wait for. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_NODES_NODES_H
 #define SHOAL_API_NODES_NODES_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- nodes_remove.c */
 bool nodes_remove(struct write *write); /* The only stage of its write. */

@@ -4,22 +4,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/admit.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
-#include "nodes.h"
-#include "request/failures.h"
-#include "request/pending.h"
 #include "shoal/majority.h"
-#include "volumes/stranded.h"
-#include "write/delete.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/nodes/nodes.h"
+#include "src/api/request/failures.h"
+#include "src/api/request/pending.h"
+#include "src/api/volumes/stranded.h"
+#include "src/api/write/delete.h"
+#include "src/api/write/write.h"
 
 struct removal_target {
     const char *text; /* A name or an ID. */

@@ -3,18 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/admit.h"
 #include "api/host/node.h"
-#include "auth/authorize.h"
 #include "base/array.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/node.h"
-#include "node_forward.h"
-#include "nodes.h"
 #include "shoal/majority.h"
-#include "write/drain_warning.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/nodes/node_forward.h"
+#include "src/api/nodes/nodes.h"
+#include "src/api/write/drain_warning.h"
+#include "src/api/write/write.h"
 
 /* `current` is the Node, and `document` is what the client wants. */
 static bool read_node(struct write *write)

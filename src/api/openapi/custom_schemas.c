@@ -6,10 +6,10 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
-#include "openapi.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/openapi/openapi.h"
 
 #define PRESERVES "x-kubernetes-preserve-unknown-fields"
 

@@ -3,17 +3,17 @@
  * never held in memory: it is written one kind at a time, as fast as the client reads. */
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "custom/definitions.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "openapi.h"
-#include "status/status.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/openapi/openapi.h"
+#include "src/api/status/status.h"
 
 /* Clients request "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type (RFC 9110 8.3.1). */
 #define PROTOBUF_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"

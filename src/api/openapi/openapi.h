@@ -4,7 +4,7 @@
 
 #include "model/encoding/protobuf_tables.h"
 #include "model/schema/schema.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 #define OPENAPI_TYPES_MAX 1024 /* Maximum schema types across all kinds. */
 #define OPENAPI_GVK       "x-kubernetes-group-version-kind"

@@ -10,7 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
-#include "openapi.h"
+#include "src/api/openapi/openapi.h"
 
 static void put_text(struct buf *buf, uint32_t field, const char *text)
 {

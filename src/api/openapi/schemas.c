@@ -7,7 +7,7 @@
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/explain.h"
-#include "openapi.h"
+#include "src/api/openapi/openapi.h"
 
 /* ---- Types with their own form in JSON */
 

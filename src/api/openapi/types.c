@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "openapi.h"
+#include "src/api/openapi/openapi.h"
 
 const struct protobuf_message *openapi_find_message(const char *name)
 {

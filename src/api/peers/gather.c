@@ -1,9 +1,9 @@
-#include "gather.h"
+#include "src/api/peers/gather.h"
 
 #include "api/host/peers.h"
 #include "base/memory.h"
 #include "http1/response.h"
-#include "peer_request.h"
+#include "src/api/peers/peer_request.h"
 
 /* Limit for concurrent queries, each of which uses a stream. */
 #define QUERIES_MAX 16

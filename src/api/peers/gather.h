@@ -4,7 +4,7 @@
 #define SHOAL_API_PEERS_GATHER_H
 
 #include "api/peer_target.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* The functions of a handler whose state is a JSON value. The first appends to an array. */
 void gather_append(void *state, const json_t *response);

@@ -1,10 +1,10 @@
-#include "peer_request.h"
+#include "src/api/peers/peer_request.h"
 
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "http1/request.h"
 #include "model/object/harm.h"
-#include "request/upgrade.h"
+#include "src/api/request/upgrade.h"
 
 struct head {
     struct buf text;

@@ -6,7 +6,7 @@
 
 #include "api/host/peers.h"
 #include "api/peer_target.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 struct peer_request {
     const struct peer_target *target;

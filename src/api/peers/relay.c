@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "api/host/peers.h"
-#include "peer_request.h"
+#include "src/api/peers/peer_request.h"
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
-#include "pod_status.h"
+#include "src/api/pods/pod_status.h"
 
 /* Returns the container's resources with `size`, which may be NULL, as a new reference. */
 static json_t *resources_with(const json_t *container, const struct wire_container_size *size)

@@ -1,4 +1,4 @@
-#include "lost_pods.h"
+#include "src/api/pods/lost_pods.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,9 +8,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "lookup/lookup.h"
 #include "shoal/pod_objects.h"
+#include "src/api/changes/changes.h"
+#include "src/api/lookup/lookup.h"
 
 /* Long enough for a controller to find the pod in its cache after the event. */
 #define TERMINATING_MS 1000

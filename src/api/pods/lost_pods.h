@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_PODS_LOST_PODS_H
 #define SHOAL_API_PODS_LOST_PODS_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 struct lost_pod {
     char *key;

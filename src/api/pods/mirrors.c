@@ -1,11 +1,11 @@
-#include "mirrors.h"
+#include "src/api/pods/mirrors.h"
 #include "base/bytes.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
 #include "shoal/pod_objects.h"
 #include "shoal/quarantine.h"
+#include "src/api/lookup/lookup.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #define SHOAL_API_PODS_MIRRORS_H
 
 #include "model/pod/mirror.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* The pod that a write is about. */
 struct pod_target {

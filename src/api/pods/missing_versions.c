@@ -1,13 +1,13 @@
-#include "missing_versions.h"
+#include "src/api/pods/missing_versions.h"
 
 #include <string.h>
 
 #include "base/memory.h"
-#include "changes/changes.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/decode/workload.h"
 #include "model/pod/identity.h"
+#include "src/api/changes/changes.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 #define EARLY_PODS_MAX 256
 /* Enough for anti-entropy to deliver a version that gossip has lost. */

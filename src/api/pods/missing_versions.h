@@ -9,7 +9,7 @@
 #ifndef SHOAL_API_PODS_MISSING_VERSIONS_H
 #define SHOAL_API_PODS_MISSING_VERSIONS_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 /* Processes a change of the pod `key`. Returns true if the change must not be reported. */
 bool early_pods_withhold(struct api *api, const struct model_key *key, enum effect_change change,

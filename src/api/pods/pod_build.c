@@ -1,7 +1,7 @@
 /* Builds the Pod that clients see (docs/adr/0182). Its metadata and spec are those of its stored
  * object or, if it has none, of its workload's template. Its status is always that of an
  * assignment. */
-#include "pod_build.h"
+#include "src/api/pods/pod_build.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,9 +11,6 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "lookup/lookup.h"
-#include "missing_versions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
@@ -22,10 +19,13 @@
 #include "model/pod/defaults.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
-#include "pod_defaults.h"
-#include "pod_status.h"
 #include "shoal/pod_objects.h"
-#include "status/status.h"
+#include "src/api/changes/changes.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/missing_versions.h"
+#include "src/api/pods/pod_defaults.h"
+#include "src/api/pods/pod_status.h"
+#include "src/api/status/status.h"
 
 #define WHY_BYTES_MAX 512
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_PODS_POD_BUILD_H
 #define SHOAL_API_PODS_POD_BUILD_H
 
-#include "kinds/kinds.h"
+#include "src/api/kinds/kinds.h"
 
 /* One slice of a list, or one lookup. The core does not change meanwhile. */
 struct pod_listing {

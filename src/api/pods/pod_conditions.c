@@ -5,7 +5,7 @@
 #include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
-#include "pod_status.h"
+#include "src/api/pods/pod_status.h"
 
 bool pod_has_ended(const struct wire_assignment *assignment)
 {

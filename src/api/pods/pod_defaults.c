@@ -1,4 +1,4 @@
-#include "pod_defaults.h"
+#include "src/api/pods/pod_defaults.h"
 
 #include <string.h>
 
@@ -6,9 +6,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
+#include "src/api/lookup/lookup.h"
 
 /* Clients recognize the volume by its prefix. Kubernetes appends five random characters. */
 #define VOLUME_NAME "kube-api-access-shoal"

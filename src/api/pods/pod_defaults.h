@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_PODS_POD_DEFAULTS_H
 #define SHOAL_API_PODS_POD_DEFAULTS_H
 
-#include "kinds/kinds.h"
+#include "src/api/kinds/kinds.h"
 
 /* Adds the fields that `spec` lacks. */
 void pod_defaults_add(struct api *api, const char *namespace_name, json_t *spec);

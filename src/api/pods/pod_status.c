@@ -1,5 +1,5 @@
 /* Builds a pod's status from its assignment. */
-#include "pod_status.h"
+#include "src/api/pods/pod_status.h"
 
 #include <string.h>
 
@@ -9,11 +9,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/status/container_id.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/qos.h"
 #include "model/pod/status.h"
+#include "src/api/kinds/kinds.h"
 
 /* ---- Containers */
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_PODS_POD_STATUS_H
 #define SHOAL_API_PODS_POD_STATUS_H
 
-#include "kinds/kinds.h"
+#include "src/api/kinds/kinds.h"
 
 /* ---- pod_status.c */
 /* Builds the status of a pod, which has no node if that of the assignment is 0. `node` may be NULL.

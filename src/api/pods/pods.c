@@ -5,15 +5,15 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "lost_pods.h"
-#include "missing_versions.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
-#include "pod_build.h"
 #include "shoal/pod_objects.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/lost_pods.h"
+#include "src/api/pods/missing_versions.h"
+#include "src/api/pods/pod_build.h"
 
 static const struct presented no_pod = {.tree = NULL};
 

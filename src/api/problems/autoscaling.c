@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
 #include "model/object/scale_decision.h"
-#include "scan.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 /* The first value of a metric takes up to three periods of 15 s. */
 #define METRIC_PATIENCE_MS 60000

@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
+#include "src/api/problems/scan.h"
 
 /* For this long, the end of a container's previous run explains why it is not Ready. */
 #define RECENT_MS (HOLD_LONG_S * 1000)

@@ -4,11 +4,11 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
 #include "shoal/alerts.h"
 #include "shoal/quarantine.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 const struct problem_type problem_node_down = {ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR,
                                                HOLD_NODE_S, HINT_NODE_DOWN};

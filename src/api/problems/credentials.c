@@ -3,15 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/admin.h"
-#include "auth/authorize.h"
-#include "auth/oidc.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
 #include "shoal/authority_keys.h"
+#include "src/api/admin/admin.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/oidc.h"
+#include "src/api/problems/scan.h"
 
 #define DAY_MS UINT64_C(86400000)
 /* How long before and after its expiration a credential is reported. It covers a week's absence. */

@@ -3,14 +3,14 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_search.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_attachment.h"
 #include "model/units/timestamp.h"
-#include "resource/resource.h"
-#include "scan.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
+#include "src/api/resource/resource.h"
 
 /* As long as the kubelet waits for a volume before it reports a failure. */
 #define ATTACH_PATIENCE_MS 120000

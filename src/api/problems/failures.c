@@ -7,11 +7,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/kube/shoal.h"
 #include "model/object/failure_record.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 /* Crashes that are further apart do not explain why a pod is down now. */
 #define RAPID_CRASHES_MS 3600000

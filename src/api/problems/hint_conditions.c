@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "hints.h"
+#include "src/api/problems/hints.h"
 
 static const char fix_floating[] = "Fix the error in the message. The agent on {name} needs packet "
                                    "sockets (CONFIG_PACKET) and permission to add addresses.";

@@ -8,7 +8,7 @@
  *   {object}  "KIND/NAME -n NAMESPACE"
  *   {edit}    "with `shoal edit {object}`", or what takes its place for Compose projects and Jobs
  */
-#include "hints.h"
+#include "src/api/problems/hints.h"
 
 static const char *const templates[HINT_FIRST_CONDITION] = {
     /* The cluster */

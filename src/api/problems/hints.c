@@ -1,6 +1,6 @@
 /* Fills in the templates of hints. Tenants choose the names and administrators paste the result, so
  * a name is used only if no shell, option parser or markup gives it a meaning. */
-#include "hints.h"
+#include "src/api/problems/hints.h"
 
 #include <string.h>
 

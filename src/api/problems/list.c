@@ -5,11 +5,11 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
 #include "model/pod/compose_settings.h"
-#include "scan.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 #define DETAILS_MAX       8
 #define SUBJECTS_MAX      3 /* Per detail. Further subjects are only counted. */

@@ -14,16 +14,16 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/implicit.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/object/volume.h"
-#include "scan.h"
 #include "shoal/quarantine.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 /* The total size of the objects whose keys are read for one version. No pod can use more. */
 #define KEYS_READ_BYTES_MAX ((size_t)8 << 20)

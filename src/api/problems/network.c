@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/ingress_faults.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "scan.h"
 #include "service/service.h"
+#include "src/api/kinds/ingress_faults.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/problems/scan.h"
 
 static const struct problem_type ingress_degraded = {"IngressDegraded", PROBLEM_SEVERITY_ERROR,
                                                      HOLD_LONG_S, HINT_INGRESS_SETTING};

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_PROBLEMS_PROBLEMS_H
 #define SHOAL_API_PROBLEMS_PROBLEMS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Limits on the problems of one scan. The cluster's own have a separate limit, so that tenants
  * cannot crowd them out. */

@@ -1,5 +1,5 @@
 /* Runs the stages of a scan in slices. Causes come before their consequences. */
-#include "scan.h"
+#include "src/api/problems/scan.h"
 
 #include <stdio.h>
 #include <string.h>

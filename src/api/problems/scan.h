@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_PROBLEMS_SCAN_H
 #define SHOAL_API_PROBLEMS_SCAN_H
 
-#include "hints.h"
-#include "problems.h"
+#include "src/api/problems/hints.h"
+#include "src/api/problems/problems.h"
 
 /* Hold times. A pod that fails for a minute has used its first restarts, and five minutes cover the
  * ordinary delays of replication, certificates and image pulls. */

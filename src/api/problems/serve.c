@@ -1,10 +1,10 @@
 /* Serves GET /shoal/v1/problems[?namespace=NAME]. */
-#include "admin/admin.h"
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
-#include "problems.h"
+#include "src/api/admin/admin.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/problems/problems.h"
 
 struct problems_response {
     struct api_request *request;

@@ -6,15 +6,15 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
 #include "shoal/volume_replicas.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 /* Allows for the time that an update takes to spread, and for small differences between clocks. */
 #define SLACK_MS 2000

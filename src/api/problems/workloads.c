@@ -7,16 +7,16 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "effect/pod_use.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
-#include "scan.h"
 #include "shoal/finished.h"
 #include "shoal/pod_objects.h"
 #include "shoal/queue.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/problems/scan.h"
 
 /* How long a new pod may take to pull its image and become Ready. */
 #define STARTUP_MS (HOLD_LONG_S * 1000)

@@ -10,10 +10,10 @@
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "http1/request.h"
-#include "links.h"
-#include "peers/peer_request.h"
-#include "proxy.h"
-#include "request/upgrade.h"
+#include "src/api/peers/peer_request.h"
+#include "src/api/proxy/links.h"
+#include "src/api/proxy/proxy.h"
+#include "src/api/request/upgrade.h"
 
 /* Maximum client input before the pod's 101 response. */
 #define EARLY_BYTES_MAX ((size_t)64 << 10)

@@ -3,19 +3,19 @@
  * headers. */
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "api/peer_target.h"
-#include "auth/authorize.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "calls/destination.h"
 #include "http1/request.h"
 #include "model/encoding/json_field.h"
-#include "peers/peer_request.h"
-#include "proxy.h"
-#include "request/upgrade.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/calls/destination.h"
+#include "src/api/peers/peer_request.h"
+#include "src/api/proxy/proxy.h"
+#include "src/api/request/upgrade.h"
 
 const struct extension *extension_of_request(struct api_request *request)
 {

@@ -1,6 +1,6 @@
 /* The page is scanned with a subset of the HTML tokenizer's states (HTML Living Standard 13.2.5).
  * Every byte outside a rewritten URL passes unchanged. */
-#include "links.h"
+#include "src/api/proxy/links.h"
 
 #include <stdio.h>
 #include <string.h>

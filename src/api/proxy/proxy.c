@@ -1,25 +1,25 @@
 /* Finds the pod that a proxy request is for. The request travels to that pod's node, which connects
  * to the pod by its UID. No address from a request or an object is ever used. */
-#include "proxy.h"
+#include "src/api/proxy/proxy.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
-#include "peers/peer_request.h"
 #include "service/service.h"
-#include "streams/streams.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/metrics/metrics.h"
+#include "src/api/peers/peer_request.h"
+#include "src/api/streams/streams.h"
 
 /* ---- The URL */
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_PROXY_PROXY_H
 #define SHOAL_API_PROXY_PROXY_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- proxy.c */
 void proxy_pod_handle(struct api_request *request, const struct resource_path *path);

@@ -1,6 +1,6 @@
 /* Converts legacy discovery documents to apidiscovery.k8s.io/v2 (KEP-3352), which describes all
  * groups in one response. kubectl then needs two requests instead of one for each group version. */
-#include "aggregated_discovery.h"
+#include "src/api/read/aggregated_discovery.h"
 
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
-#include "request/media_types.h"
+#include "src/api/request/media_types.h"
 
 #define PARAMETERS "g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 

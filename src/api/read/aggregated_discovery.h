@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_READ_AGGREGATED_DISCOVERY_H
 #define SHOAL_API_READ_AGGREGATED_DISCOVERY_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Returns true if the client prefers this format to legacy discovery. */
 bool aggregated_discovery_is_wanted(const struct api_request *request);

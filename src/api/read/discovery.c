@@ -1,18 +1,18 @@
 /* Serves /version, the health checks, and API discovery. */
 #include <string.h>
 
-#include "aggregated_discovery.h"
-#include "aggregation/aggregation.h"
 #include "base/architecture.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "custom/definitions.h"
-#include "custom/local_groups.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "read.h"
-#include "request/routes.h"
+#include "src/api/aggregation/aggregation.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/custom/local_groups.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/read/aggregated_discovery.h"
+#include "src/api/read/read.h"
+#include "src/api/request/routes.h"
 
 void health_handle(struct api_request *request)
 {

@@ -1,8 +1,8 @@
 /* The revision of a list or bookmark is a position in one node's change log. Only that node knows
  * what the client has seen, so the other nodes forward to it (docs/adr/0180). */
-#include "changes/changes.h"
-#include "read.h"
-#include "watch/watches.h"
+#include "src/api/changes/changes.h"
+#include "src/api/read/read.h"
+#include "src/api/watch/watches.h"
 
 static void respond_unreachable(struct api_request *request)
 {

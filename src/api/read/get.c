@@ -1,13 +1,13 @@
 /* Serves gets of single objects. */
 
 #include "base/bytes.h"
-#include "custom/conversion.h"
-#include "lookup/lookup.h"
 #include "model/custom/definition.h"
-#include "read.h"
-#include "request/media_types.h"
-#include "request/pending.h"
-#include "watch/flush.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/read/read.h"
+#include "src/api/request/media_types.h"
+#include "src/api/request/pending.h"
+#include "src/api/watch/flush.h"
 
 static void send_object(struct api_request *request, int status, json_t *object)
 {

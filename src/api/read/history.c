@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "lookup/lookup.h"
-#include "read.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/read/read.h"
 
 struct history {
     struct api *api;

@@ -4,19 +4,19 @@
  * are kept in a remainder, from which the later pages are served. */
 #include <inttypes.h>
 
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "changes/change_log.h"
-#include "changes/changes.h"
-#include "custom/conversion.h"
-#include "kinds/kinds.h"
-#include "read.h"
-#include "remainders.h"
-#include "request/pending.h"
-#include "watch/flush.h"
-#include "watch/snapshot.h"
-#include "watch/watches.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/read/read.h"
+#include "src/api/read/remainders.h"
+#include "src/api/request/pending.h"
+#include "src/api/watch/flush.h"
+#include "src/api/watch/snapshot.h"
+#include "src/api/watch/watches.h"
 
 /* The response is flushed when this much is buffered. */
 #define CHUNK_BYTES ((size_t)64 << 10)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_READ_READ_H
 #define SHOAL_API_READ_READ_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 void get_handle(struct api_request *request, const struct resource_path *path);
 /* Responds with the list, or starts a watch. */

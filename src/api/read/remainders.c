@@ -1,4 +1,4 @@
-#include "remainders.h"
+#include "src/api/read/remainders.h"
 
 #include <stdio.h>
 #include <string.h>

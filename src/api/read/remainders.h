@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_READ_REMAINDERS_H
 #define SHOAL_API_READ_REMAINDERS_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* About 16,000 pods. A longer list is truncated. */
 #define REMAINDER_BYTES_MAX ((size_t)32 << 20)

@@ -1,11 +1,11 @@
 /* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
  * pods. Also serves GET /shoal/v1/queue[?namespace=NAME]. */
-#include "auth/authorize.h"
-#include "lookup/lookup.h"
 #include "model/pod/mirror.h"
-#include "read.h"
 #include "shoal/pod_objects.h"
 #include "shoal/queue.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/read/read.h"
 
 static bool may_list_pods(void *request, const char *namespace_name)
 {

@@ -11,7 +11,7 @@
 #include "model/object/harm.h"
 #include "model/object/owner.h"
 #include "model/schema/limits.h"
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* ---- Errors and warnings */
 

@@ -6,8 +6,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "failures.h"
 #include "model/encoding/json_field.h"
+#include "src/api/request/failures.h"
 
 void respond_status(struct api_request *request, int status, const char *reason, json_t *details,
                     const char *message)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_REQUEST_FAILURES_H
 #define SHOAL_API_REQUEST_FAILURES_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 
 /* Returns a new Status.details. `name` may be NULL. */
 json_t *status_details(const char *group, const char *kind, const char *name);

@@ -1,7 +1,7 @@
 /* The states of a request, and the ways in which its handler can wait. */
 #include "base/memory.h"
 #include "base/state_table.h"
-#include "request.h"
+#include "src/api/request/request.h"
 
 static const struct state_row request_states[] = {
     /* A handler that streams the body is running when the body ends. */

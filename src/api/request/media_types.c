@@ -1,4 +1,4 @@
-#include "media_types.h"
+#include "src/api/request/media_types.h"
 
 #include <string.h>
 

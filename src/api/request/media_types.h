@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_REQUEST_MEDIA_TYPES_H
 #define SHOAL_API_REQUEST_MEDIA_TYPES_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 
 #define MEDIA_TYPE_PROTOBUF   "application/vnd.kubernetes.protobuf"
 #define MEDIA_RANGE_BYTES_MAX 128

@@ -1,4 +1,4 @@
-#include "outflow.h"
+#include "src/api/request/outflow.h"
 
 #include "base/bytes.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_REQUEST_OUTFLOW_H
 #define SHOAL_API_REQUEST_OUTFLOW_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 
 /* The functions of the host that read and close a stream, such as `blob_read` and `blob_close`. */
 struct outflow_source {

@@ -1,4 +1,4 @@
-#include "pending.h"
+#include "src/api/request/pending.h"
 
 #include "shoal/coordinator.h"
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_REQUEST_PENDING_H
 #define SHOAL_API_REQUEST_PENDING_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 
 /* Submits a write and responds with its error, or calls `done` to respond on success. */
 void pending_submit(struct api_request *request, const struct core_request *core_request,

@@ -11,7 +11,7 @@
 #include "base/percent.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "request.h"
+#include "src/api/request/request.h"
 #include "wire/codec.h"
 
 #define UNAUTHENTICATED_QUERIES_MAX 16

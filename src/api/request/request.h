@@ -6,11 +6,11 @@
 #ifndef SHOAL_API_REQUEST_REQUEST_H
 #define SHOAL_API_REQUEST_REQUEST_H
 
-#include "api_internal.h"
 #include "http1/framing.h"
 #include "http1/names.h"
 #include "model/load.h"
-#include "values.h"
+#include "src/api/api_internal.h"
+#include "src/api/request/values.h"
 
 #define PATH_PARTS_MAX 12
 /* A streaming response pauses when this much output is queued for a slow client. */

@@ -7,9 +7,9 @@
 #include "base/bytes.h"
 #include "http1/head.h"
 #include "http1/request.h"
-#include "media_types.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
+#include "src/api/request/media_types.h"
 #include "websocket/websocket.h"
 
 /* Limits on added response headers, so that the API proxy and the CLI can parse the response. */

@@ -1,9 +1,9 @@
 /* Finds what the path of a request names. */
-#include "routes.h"
+#include "src/api/request/routes.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "model/validation/name.h"
-#include "server/route.h"
+#include "src/api/server/route.h"
 
 #include <string.h>
 

@@ -7,7 +7,7 @@
 #ifndef SHOAL_API_REQUEST_ROUTES_H
 #define SHOAL_API_REQUEST_ROUTES_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 
 struct route {
     enum http1_method method;

@@ -1,4 +1,4 @@
-#include "upgrade.h"
+#include "src/api/request/upgrade.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_REQUEST_UPGRADE_H
 #define SHOAL_API_REQUEST_UPGRADE_H
 
-#include "request.h"
+#include "src/api/request/request.h"
 #include "websocket/websocket.h"
 
 /* Browsers cannot set the headers of a WebSocket, so they offer a subprotocol that consists of this

@@ -1,4 +1,4 @@
-#include "values.h"
+#include "src/api/request/values.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Cooperative scheduling of long requests. The agent has a single event loop that must keep
  * responding to peers, so lists and initial watch events run in short slices across iterations. */
-#include "request.h"
+#include "src/api/request/request.h"
 
 /* Time budget per event loop iteration, shared by all requests. Watches have separate budgets. */
 #define BUDGET_US 2000

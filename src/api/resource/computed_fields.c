@@ -2,8 +2,8 @@
  * one. */
 #include "base/array.h"
 #include "base/json_foreach.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "src/api/kinds/kinds.h"
 
 /* The JSON objects to which the server adds its own keys. */
 static const char *const maps[] = {"spec", "metadata.annotations"};

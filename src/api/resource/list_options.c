@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
-#include "resource.h"
+#include "src/api/resource/resource.h"
 
 static const char *parameter(const struct api_request *request, const char *name)
 {

@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backends/backend.h"
 #include "base/text.h"
-#include "kinds/implicit.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_slice.h"
-#include "request/request.h"
 #include "shoal/quarantine.h"
+#include "src/api/backends/backend.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/request.h"
 
 static struct presented find_at(struct api *api, const struct resource_path *path, bool takes_text)
 {

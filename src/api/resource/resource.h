@@ -3,9 +3,9 @@
 #ifndef SHOAL_API_RESOURCE_RESOURCE_H
 #define SHOAL_API_RESOURCE_RESOURCE_H
 
-#include "lookup/rendered.h"
 #include "model/object/selectors.h"
-#include "request/request.h"
+#include "src/api/lookup/rendered.h"
+#include "src/api/request/request.h"
 
 /* ---- objects.c */
 json_t *object_find(struct api *api, const struct resource_path *path); /* NULL if not found. */

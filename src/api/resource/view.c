@@ -3,10 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backends/backend.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "lookup/lookup.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -14,8 +11,11 @@
 #include "model/object/implied.h"
 #include "model/table/column.h"
 #include "model/validation/status.h"
-#include "request/media_types.h"
-#include "resource.h"
+#include "src/api/backends/backend.h"
+#include "src/api/changes/changes.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/media_types.h"
+#include "src/api/resource/resource.h"
 
 #define META_VERSION "meta.k8s.io/v1"
 #define PARTIAL_KIND "PartialObjectMetadata"

@@ -1,14 +1,14 @@
 /* Rejects reads as well as writes until the node has synchronized. Clients would act on a false 404
  * or empty list: Helm would reinstall a release with new passwords, and an operator would create a
  * second database. */
-#include "bootstrap.h"
+#include "src/api/server/bootstrap.h"
 
 #include <string.h>
 
-#include "admin/admin.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "request/routes.h"
+#include "src/api/admin/admin.h"
+#include "src/api/request/routes.h"
 
 /* Returns true for routes about this node or the membership, which are served before
  * synchronization. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_SERVER_BOOTSTRAP_H
 #define SHOAL_API_SERVER_BOOTSTRAP_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Returns true if the resolved request has to wait for the node's first synchronization. */
 bool bootstrap_excludes(struct api_request *request);

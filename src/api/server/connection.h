@@ -3,7 +3,7 @@
 #define SHOAL_API_SERVER_CONNECTION_H
 
 #include "http1/framing.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* What a connection is waiting for. See limits.c. */
 enum phase {

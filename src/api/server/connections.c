@@ -2,7 +2,7 @@
 #include <sys/param.h>
 
 #include "base/memory.h"
-#include "connection.h"
+#include "src/api/server/connection.h"
 
 /* Limit for pipelined input that arrives during a request. Clients that exceed it are
  * disconnected. */

@@ -1,12 +1,12 @@
-#include "dashboard.h"
+#include "src/api/server/dashboard.h"
 
 #include <string.h>
 
-#include "auth/oidc.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "dashboard/files.h"
-#include "read/read.h"
+#include "src/api/auth/oidc.h"
+#include "src/api/read/read.h"
 
 /* The page runs only its own scripts, cannot turn a string into markup, and cannot be framed. It
  * connects only to this origin and the identity provider. The terminal needs inline styles. */

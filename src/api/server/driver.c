@@ -1,15 +1,15 @@
 /* Drives requests: calls their handlers, passes on what they produce, and times them out. */
 #include <sys/param.h>
 
-#include "audit/record.h"
-#include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "connection.h"
-#include "custom/definitions.h"
-#include "request/upgrade.h"
-#include "route.h"
-#include "writes.h"
+#include "src/api/audit/record.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/request/upgrade.h"
+#include "src/api/server/connection.h"
+#include "src/api/server/route.h"
+#include "src/api/server/writes.h"
 
 /* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
  * well below the limit of the agent's watchdog (docs/adr/0140). */

@@ -1,14 +1,14 @@
 /* Parses the HTTP/1.1 requests of a connection. */
 #include <string.h>
 
-#include "audit/record.h"
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "connection.h"
-#include "proxy/proxy.h"
-#include "route.h"
+#include "src/api/audit/record.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/proxy/proxy.h"
+#include "src/api/server/connection.h"
+#include "src/api/server/route.h"
 
 _Static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforces the limit");
 

@@ -2,12 +2,12 @@
  * and has reserved connections, so it is served even under load. */
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/rate_limiter.h"
 #include "base/share.h"
-#include "connection.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/server/connection.h"
 
 /* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_SERVER_NOTIFICATIONS_H
 #define SHOAL_API_SERVER_NOTIFICATIONS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Records which nodes exist at startup, so that later ones are reported as new. */
 void changes_know_nodes(struct api *api);

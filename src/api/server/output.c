@@ -1,6 +1,6 @@
 /* Writes the response of a connection's request as HTTP/1.1. */
 #include "base/bytes.h"
-#include "connection.h"
+#include "src/api/server/connection.h"
 
 /* Up to this size, copying a body is cheaper than a second write. */
 #define SMALL_BODY_BYTES_MAX ((size_t)32 << 10)

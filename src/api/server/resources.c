@@ -1,10 +1,10 @@
-#include "resources.h"
-#include "backends/backend.h"
-#include "nodes/nodes.h"
-#include "read/read.h"
-#include "request/media_types.h"
-#include "write/delete.h"
-#include "write/write.h"
+#include "src/api/server/resources.h"
+#include "src/api/backends/backend.h"
+#include "src/api/nodes/nodes.h"
+#include "src/api/read/read.h"
+#include "src/api/request/media_types.h"
+#include "src/api/write/delete.h"
+#include "src/api/write/write.h"
 
 /* Handle all methods except GET and HEAD, for the kinds with `has_own_writes`. */
 static void (*const writers[MODEL_KINDS_COUNT])(struct api_request *request,

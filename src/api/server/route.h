@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_SERVER_ROUTE_H
 #define SHOAL_API_SERVER_ROUTE_H
 
-#include "request/routes.h"
+#include "src/api/request/routes.h"
 
 extern const struct route_tables route_tables;
 

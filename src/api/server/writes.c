@@ -1,22 +1,22 @@
 /* Every wait but that for a commit ends with `request_restart`. The request then gets its turn on
  * the event loop, and passes the router's checks again before its write resumes. */
-#include "writes.h"
+#include "src/api/server/writes.h"
 
 #include <string.h>
 
-#include "admission/admit.h"
-#include "admission/step.h"
-#include "auth/trust.h"
-#include "backends/backend.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "custom/conversion.h"
-#include "custom/definitions.h"
-#include "request/pending.h"
 #include "shoal/quarantine.h"
-#include "status/status.h"
-#include "write/quota_coordinator.h"
+#include "src/api/admission/admit.h"
+#include "src/api/admission/step.h"
+#include "src/api/auth/trust.h"
+#include "src/api/backends/backend.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/request/pending.h"
+#include "src/api/status/status.h"
+#include "src/api/write/quota_coordinator.h"
 
 /* A write fails with 504 if it still waits for an answer this long after it first did, as in
  * Kubernetes. The time does not count toward REQUEST_TIMEOUT_MS. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_SERVER_WRITES_H
 #define SHOAL_API_SERVER_WRITES_H
 
-#include "write/stages.h"
+#include "src/api/write/stages.h"
 
 /* Starts or resumes a write whose request has just passed the router's checks. May free it. */
 void writes_run(struct write *write);

@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
 #include "model/units/timestamp.h"
-#include "status.h"
+#include "src/api/status/status.h"
 
 struct status_violation {
     bool applies;

@@ -6,7 +6,7 @@
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
-#include "status.h"
+#include "src/api/status/status.h"
 
 bool capacity_check(struct api_request *request, const struct resource_path *path,
                     const json_t *object, json_t *status)

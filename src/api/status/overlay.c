@@ -3,12 +3,12 @@
 
 #include "base/error.h"
 #include "base/json_foreach.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
 #include "model/patch/managed_fields.h"
 #include "model/validation/status.h"
-#include "status.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/status/status.h"
 
 const char *status_key(const json_t *object, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {

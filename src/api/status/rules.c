@@ -5,10 +5,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "custom/custom.h"
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
-#include "status.h"
+#include "src/api/custom/custom.h"
+#include "src/api/status/status.h"
 
 static const char *const only_conditions[] = {NULL};
 static const char *const balancer[] = {"loadBalancer", NULL};

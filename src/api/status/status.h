@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_STATUS_STATUS_H
 #define SHOAL_API_STATUS_STATUS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- rules.c */
 struct status_rules {

@@ -1,17 +1,17 @@
 /* The subjects that a write of a RoleBinding adds. */
 #include <string.h>
 
-#include "auth/authorize.h"
-#include "auth/subjects.h"
-#include "auth/trust.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
-#include "request/request.h"
-#include "resource/resource.h"
-#include "strategies.h"
-#include "write/stages.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/subjects.h"
+#include "src/api/auth/trust.h"
+#include "src/api/request/request.h"
+#include "src/api/resource/resource.h"
+#include "src/api/strategies/strategies.h"
+#include "src/api/write/stages.h"
 
 /* Returns a new set of the accounts of other namespaces that a binding names. */
 static json_t *subjects_foreign(const json_t *binding, const char *namespace_name)

@@ -1,14 +1,14 @@
-#include "certificate_requests.h"
+#include "src/api/strategies/certificate_requests.h"
 
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
 
 /* Limits the cost of comparing conditions with each other. */
 #define CONDITIONS_MAX 64

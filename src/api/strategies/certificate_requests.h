@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_STRATEGIES_CERTIFICATE_REQUESTS_H
 #define SHOAL_API_STRATEGIES_CERTIFICATE_REQUESTS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* A hook for `struct api_kind`. Records who makes a new request, and keeps the spec of an existing
  * one. */

@@ -1,10 +1,10 @@
 /* `shoal rollback` deploys the manifests in a ConfigMap, so it must know whether only cluster
  * administrators have written that (docs/adr/0167). */
-#include "auth/trust.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/compose_settings.h"
-#include "strategies.h"
+#include "src/api/auth/trust.h"
+#include "src/api/strategies/strategies.h"
 
 /* A tenant cannot remove the mark, because each of its writes sets it again. */
 bool compose_revision_mark(struct api_request *request, const struct resource_path *path,

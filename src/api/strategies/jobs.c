@@ -1,15 +1,15 @@
 /* What Jobs add to a write. */
 
-#include "kinds/jobs.h"
+#include "src/api/kinds/jobs.h"
 #include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/pod/identity.h"
-#include "request/request.h"
 #include "shoal/quarantine.h"
-#include "strategies.h"
-#include "write/stages.h"
+#include "src/api/request/request.h"
+#include "src/api/strategies/strategies.h"
+#include "src/api/write/stages.h"
 
 /* Undoes `job_enrich` in a Job that a client sends back, because its template is immutable. */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json)

@@ -1,18 +1,18 @@
-#include "namespace_lifecycle.h"
+#include "src/api/strategies/namespace_lifecycle.h"
 
 #include <string.h>
 
-#include "auth/issuer.h"
-#include "auth/trust.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/namespace.h"
-#include "resource/resource.h"
-#include "strategies.h"
+#include "src/api/auth/issuer.h"
+#include "src/api/auth/trust.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/resource/resource.h"
+#include "src/api/strategies/strategies.h"
 
 static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_STRATEGIES_NAMESPACE_LIFECYCLE_H
 #define SHOAL_API_STRATEGIES_NAMESPACE_LIFECYCLE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Checks that the request can write the object `key` in its namespace. An object that exists can
  * always be updated, so that its finalizers can be removed. Sends an error response and returns

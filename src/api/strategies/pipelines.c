@@ -2,10 +2,10 @@
  * created. */
 #include "model/pipeline/pipeline.h"
 
-#include "admission/plugins.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "strategies.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/strategies/strategies.h"
 
 /* Applies LimitRange defaults to each step, as for a Job. */
 static void complete_steps(struct api *api, const struct resource_path *path, const json_t *json)

@@ -1,10 +1,10 @@
 /* Removes the defaults and computed fields that a Pod is shown with from a write. */
 
 #include "base/array.h"
-#include "pods/pod_defaults.h"
-#include "request/request.h"
-#include "strategies.h"
-#include "write/stages.h"
+#include "src/api/pods/pod_defaults.h"
+#include "src/api/request/request.h"
+#include "src/api/strategies/strategies.h"
+#include "src/api/write/stages.h"
 
 /* These fields come from the pod's assignment. Clients such as Airflow send the whole pod that they
  * have read as a patch, and repeating a field is not a change. */

@@ -2,8 +2,6 @@
  * permissions that they hold. Granting more requires the verb "escalate" or "bind". */
 #include <string.h>
 
-#include "auth/authorize.h"
-#include "auth/rbac.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -11,8 +9,10 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kube/kubernetes.h"
-#include "request/routes.h"
-#include "strategies.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/request/routes.h"
+#include "src/api/strategies/strategies.h"
 
 /* The work of checking an action against the user's own role. */
 #define ACTION_WORK 32

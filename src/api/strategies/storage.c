@@ -3,7 +3,6 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
@@ -11,7 +10,8 @@
 #include "model/object/volume_attachment.h"
 #include "shoal/csi.h"
 #include "shoal/storage_classes.h"
-#include "strategies.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/strategies/strategies.h"
 
 void ephemeral_volumes_warn(struct api_request *request, const struct model_kind_info *kind,
                             struct bytes body)

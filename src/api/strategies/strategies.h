@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_STRATEGIES_STRATEGIES_H
 #define SHOAL_API_STRATEGIES_STRATEGIES_H
 
-#include "auth/rule_set.h"
-#include "kinds/kinds.h"
-#include "write/stages.h"
+#include "src/api/auth/rule_set.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/write/stages.h"
 
 struct strategy {
     /* Optional. A stage that admits and submits the validated write of such an object, or of one

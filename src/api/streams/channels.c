@@ -1,4 +1,4 @@
-#include "channels.h"
+#include "src/api/streams/channels.h"
 
 #include <string.h>
 

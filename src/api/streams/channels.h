@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_STREAMS_CHANNELS_H
 #define SHOAL_API_STREAMS_CHANNELS_H
 
-#include "request/upgrade.h"
+#include "src/api/request/upgrade.h"
 
 /* The subprotocols of both uses, for a list that is passed to `upgrade_choose`. */
 #define CHANNEL_PROTOCOLS_V4 "v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""

@@ -4,19 +4,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/admit.h"
 #include "api/host/exec.h"
-#include "auth/trust.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "pods/pod_defaults.h"
-#include "read/read.h"
-#include "request/media_types.h"
-#include "streams.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/auth/trust.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/pods/pod_defaults.h"
+#include "src/api/read/read.h"
+#include "src/api/request/media_types.h"
+#include "src/api/streams/streams.h"
+#include "src/api/write/write.h"
 
 struct addition {
     json_t *pod; /* The pod to return, with the new container. */

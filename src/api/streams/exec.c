@@ -1,17 +1,17 @@
-#include "exec.h"
+#include "src/api/streams/exec.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/host/images.h"
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "channels.h"
 #include "model/encoding/json_field.h"
-#include "streams.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/streams/channels.h"
+#include "src/api/streams/streams.h"
 
 #define SIZE_BYTES_MAX 128
 

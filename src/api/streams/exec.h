@@ -4,7 +4,7 @@
 #define SHOAL_API_STREAMS_EXEC_H
 
 #include "api/host/exec.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Channel numbers of the WebSocket subprotocols *channel.k8s.io (KEP 4006). */
 enum exec_channel {

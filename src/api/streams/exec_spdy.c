@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "exec.h"
-#include "spdy_link.h"
+#include "src/api/streams/exec.h"
+#include "src/api/streams/spdy_link.h"
 
 #define CHANNELS_COUNT (EXEC_SIZE + 1)
 

@@ -1,7 +1,7 @@
 /* Exec over WebSocket. */
 #include "base/memory.h"
-#include "channels.h"
-#include "exec.h"
+#include "src/api/streams/channels.h"
+#include "src/api/streams/exec.h"
 
 static void socket_send(void *state, enum exec_channel channel, struct bytes data)
 {

@@ -6,12 +6,12 @@
 
 #include "api/host/logs.h"
 #include "base/array.h"
-#include "log_origin.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
-#include "peers/gather.h"
-#include "streams.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/peers/gather.h"
+#include "src/api/streams/log_origin.h"
+#include "src/api/streams/streams.h"
 
 /* Archives that a node examines for one response, which takes a few milliseconds. */
 #define PAGE_ARCHIVES_MAX 200

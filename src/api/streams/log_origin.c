@@ -1,4 +1,4 @@
-#include "log_origin.h"
+#include "src/api/streams/log_origin.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -6,10 +6,10 @@
 #include "api/log_origin.h"
 #include "base/json_list.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 /* The size of a label in JSON, apart from its key and value, which need no escapes. */
 #define LABEL_EXTRA_BYTES (sizeof("\"\":\"\",") - 1)

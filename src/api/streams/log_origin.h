@@ -6,7 +6,7 @@
 #include "base/log_source.h"
 #include "model/object/owner.h"
 #include "model/object/selectors.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Distinguishes a namespace from earlier ones with the same name. */
 struct log_scope {

@@ -5,10 +5,10 @@
 #include "api/host/logs.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "lookup/lookup.h"
 #include "model/units/rfc3339.h"
-#include "request/upgrade.h"
-#include "streams.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/upgrade.h"
+#include "src/api/streams/streams.h"
 
 #define READ_BYTES ((size_t)32 << 10)
 

@@ -6,12 +6,12 @@
 #include "api/host/logs.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "log_origin.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "peers/gather.h"
-#include "streams.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/peers/gather.h"
+#include "src/api/streams/log_origin.h"
+#include "src/api/streams/streams.h"
 
 /* ---- This node's archives */
 

@@ -7,9 +7,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "port_forward.h"
-#include "spdy_link.h"
-#include "streams.h"
+#include "src/api/streams/port_forward.h"
+#include "src/api/streams/spdy_link.h"
+#include "src/api/streams/streams.h"
 
 #define CONNECTIONS_MAX 256
 #define ID_CHARS_MAX    16

@@ -1,7 +1,7 @@
 #ifndef SHOAL_API_STREAMS_PORT_FORWARD_H
 #define SHOAL_API_STREAMS_PORT_FORWARD_H
 
-#include "channels.h"
+#include "src/api/streams/channels.h"
 
 /* Forwards connections to the ports in the URL (port_forward_websocket.c), and sends the response.
  */

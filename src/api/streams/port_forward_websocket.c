@@ -8,7 +8,7 @@
 #include "api/host/exec.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "port_forward.h"
+#include "src/api/streams/port_forward.h"
 
 #define PORTS_MAX 64
 

@@ -1,7 +1,7 @@
-#include "spdy_link.h"
+#include "src/api/streams/spdy_link.h"
 
 #include "base/bytes.h"
-#include "request/upgrade.h"
+#include "src/api/request/upgrade.h"
 
 void spdy_link_init(struct spdy_link *link, struct api_request *request)
 {

@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_STREAMS_SPDY_LINK_H
 #define SHOAL_API_STREAMS_SPDY_LINK_H
 
-#include "request/request.h"
 #include "spdy/spdy.h"
+#include "src/api/request/request.h"
 
 struct spdy_link {
     struct api_request *request;

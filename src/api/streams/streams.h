@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_STREAMS_STREAMS_H
 #define SHOAL_API_STREAMS_STREAMS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* ---- target.c */
 typedef void (*target_handler)(struct api_request *request,

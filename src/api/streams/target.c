@@ -1,14 +1,14 @@
 /* Finds the node and the container that a request for a stream is about. */
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "streams.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/streams/streams.h"
 
 /* Responds with 404 for a missing pod, or with 400 for a Pod that has no assignment. */
 void pods_reject_unscheduled(struct api_request *request, const struct resource_path *path,

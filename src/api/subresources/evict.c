@@ -1,18 +1,18 @@
 /* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
  * PodDisruptionBudget can defer. The core decides (shoal/evictions.h). */
-#include "admission/admit.h"
 #include "base/text.h"
-#include "kinds/disruption_budgets.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "request/failures.h"
 #include "shoal/evictions.h"
-#include "subresources.h"
-#include "write/delete.h"
-#include "write/drain_warning.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/kinds/disruption_budgets.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/failures.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/delete.h"
+#include "src/api/write/drain_warning.h"
+#include "src/api/write/write.h"
 
 #include <string.h>
 

@@ -1,12 +1,12 @@
 /* The finalize subresource of a Namespace. */
 
-#include "admission/admit.h"
 #include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
-#include "request/request.h"
-#include "subresources.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/request/request.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/write.h"
 
 static bool read_finalization(struct write *write)
 {

@@ -1,9 +1,9 @@
 /* The plan subresource, a Shoal extension: shows how writing the workload in the request body would
  * affect its pods. */
-#include "resource/resource.h"
-#include "subresources.h"
-#include "write/scale_basis.h"
-#include "write/write.h"
+#include "src/api/resource/resource.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/scale_basis.h"
+#include "src/api/write/write.h"
 
 static bool read_planned(struct write *write)
 {

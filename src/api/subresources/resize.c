@@ -3,12 +3,12 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "request/failures.h"
-#include "subresources.h"
-#include "write/write.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/request/failures.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/write.h"
 
 static const char *const resized_lists[] = {"initContainers", "containers"};
 static const char *const resized_fields[] = {"name", "resources", "resizePolicy"};

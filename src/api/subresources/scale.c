@@ -2,15 +2,15 @@
 
 #include "model/encoding/json_field.h"
 
-#include "admission/admit.h"
-#include "custom/conversion.h"
-#include "kinds/scale.h"
 #include "model/object/scale_decision.h"
-#include "request/pending.h"
-#include "resource/resource.h"
-#include "subresources.h"
-#include "write/managers.h"
-#include "write/write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/kinds/scale.h"
+#include "src/api/request/pending.h"
+#include "src/api/resource/resource.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/managers.h"
+#include "src/api/write/write.h"
 #include <string.h>
 
 /* Sets the field at a dotted path, creating the objects above it. Takes ownership of `value`. */

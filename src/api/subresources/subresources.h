@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_SUBRESOURCES_SUBRESOURCES_H
 #define SHOAL_API_SUBRESOURCES_SUBRESOURCES_H
 
-#include "write/stages.h"
+#include "src/api/write/stages.h"
 
 /* ---- evict.c */
 void evict_handle(struct api_request *request, const struct resource_path *path);

@@ -1,16 +1,16 @@
 /* The "default" ServiceAccount, and the tokens of ServiceAccounts (`kubectl create token`). */
 #include <string.h>
 
-#include "admission/admit.h"
 #include "api/token.h"
-#include "auth/authorize.h"
-#include "auth/trust.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "subresources.h"
-#include "write/managers.h"
+#include "src/api/admission/admit.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/subresources/subresources.h"
+#include "src/api/write/managers.h"
 
 #define TTL_S_MAX (366 * 24 * 3600)
 

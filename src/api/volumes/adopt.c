@@ -4,7 +4,7 @@
  *
  * If the binding already names this node, the rename is what takes effect, so it comes last. The
  * pods have exited by then, and the binding has a new epoch (docs/adr/0165). */
-#include "adopt.h"
+#include "src/api/volumes/adopt.h"
 
 #include <string.h>
 
@@ -12,9 +12,9 @@
 #include "api/host/volumes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "bindings.h"
 #include "effect/volume_request.h"
-#include "lookup/lookup.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/volumes/bindings.h"
 
 struct adoption {
     struct api *api;

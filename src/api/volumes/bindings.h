@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_VOLUMES_BINDINGS_H
 #define SHOAL_API_VOLUMES_BINDINGS_H
 
-#include "api_internal.h"
 #include "model/object/volume.h"
+#include "src/api/api_internal.h"
 
 /* Reads this node's VolumeBinding of the PVC. Returns false if the PVC is not bound. */
 bool binding_find(struct api *api, const struct store_object *pvc,

@@ -4,14 +4,14 @@
  * - GET /data?claim=KEY&to=NODE&revision=N streams a whole volume that is moving to that node.
  * - GET /delta?claim=KEY&to=NODE&revision=N&source=S&base=DIGEST&indexed=0|1&maxAgeMs=N&keepMs=N
  * - GET /index?volume=NAME describes this node's replica, for the node that computes its delta. */
-#include "data.h"
+#include "src/api/volumes/data.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/host/volumes.h"
 #include "base/text.h"
-#include "request/outflow.h"
+#include "src/api/request/outflow.h"
 
 const char *api_volume_source_name(enum api_volume_source source)
 {

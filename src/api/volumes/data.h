@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_VOLUMES_DATA_H
 #define SHOAL_API_VOLUMES_DATA_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void volumes_data(struct api_request *request);
 void volumes_delta(struct api_request *request);

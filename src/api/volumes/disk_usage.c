@@ -1,12 +1,12 @@
 /* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
  * /shoal/v1/volumes/here covers only this node. */
-#include "disk_usage.h"
+#include "src/api/volumes/disk_usage.h"
 
 #include <string.h>
 
 #include "api/host/volumes.h"
 #include "base/text.h"
-#include "peers/gather.h"
+#include "src/api/peers/gather.h"
 
 #define HERE "/shoal/v1/volumes/here"
 

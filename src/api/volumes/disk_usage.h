@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_VOLUMES_DISK_USAGE_H
 #define SHOAL_API_VOLUMES_DISK_USAGE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void volumes_list(struct api_request *request);
 

@@ -7,14 +7,14 @@
  * - DELETE /move cancels a move and returns the node that has the data.
  * - POST /renew?node=M keeps M from canceling its moves while the pods stop.
  * - POST /copy makes M fetch and verify the data, and bind the PVC to itself. */
-#include "move.h"
+#include "src/api/volumes/move.h"
 
 #include "api/host/volumes.h"
 #include "base/text.h"
-#include "bindings.h"
-#include "lookup/lookup.h"
 #include "model/kube/shoal.h"
 #include "shoal/volume_moves.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/volumes/bindings.h"
 
 /* Interval of progress reports, which also keep the connection alive. */
 #define PROGRESS_MS 500

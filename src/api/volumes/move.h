@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_VOLUMES_MOVE_H
 #define SHOAL_API_VOLUMES_MOVE_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 void volumes_move_check(struct api_request *request);
 void volumes_move(struct api_request *request);

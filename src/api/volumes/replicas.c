@@ -1,14 +1,14 @@
-#include "replicas.h"
+#include "src/api/volumes/replicas.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "shoal/volume_replicas.h"
+#include "src/api/lookup/lookup.h"
 
 /* ---- Status */
 

@@ -3,7 +3,7 @@
 #define SHOAL_API_VOLUMES_REPLICAS_H
 
 #include "model/object/volume.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Returns a new reference to a bound PVC's status.shoal.replication, or NULL if nobody has said how
  * many replicas it should have. */

@@ -1,9 +1,9 @@
 /* /shoal/v1/volumes/snapshots?namespace=NAMESPACE&name=PVC responds with {"items": [...]}, which it
  * gets from the node with the volume. /shoal/v1/volumes/snapshots/here queries only this node. */
-#include "snapshots.h"
+#include "src/api/volumes/snapshots.h"
 
 #include "api/host/volumes.h"
-#include "peers/gather.h"
+#include "src/api/peers/gather.h"
 
 /* Sends an error response and returns false unless the query names a PVC. */
 static bool read_key(struct api_request *request, struct model_key *ret_key)

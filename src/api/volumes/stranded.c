@@ -1,16 +1,16 @@
-#include "stranded.h"
+#include "src/api/volumes/stranded.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "bindings.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/volume_attachment.h"
 #include "shoal/volume_replicas.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/volumes/bindings.h"
 
 /* Maximum total length of the volume names in the error message, so that the advice after them is
  * not truncated. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_VOLUMES_STRANDED_H
 #define SHOAL_API_VOLUMES_STRANDED_H
 
-#include "api_internal.h"
+#include "src/api/api_internal.h"
 
 /* Returns a new array that describes each volume whose only copy is on this node. If there are any,
  * appends to `why` the reason that the node should not leave. `disk` is the result of

@@ -5,9 +5,6 @@
 #include "base/array.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "bindings.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
@@ -20,8 +17,11 @@
 #include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
 #include "model/units/quantity.h"
-#include "replicas.h"
 #include "shoal/storage_classes.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/volumes/bindings.h"
+#include "src/api/volumes/replicas.h"
 
 /* ---- Protection finalizers. They are always shown, but only a PVC that was deleted while a pod
  * used it stores one (docs/adr/0165), and an external volume that was deleted while bound. A node

@@ -3,13 +3,13 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "changes/notes.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
-#include "render.h"
-#include "request/upgrade.h"
-#include "watch.h"
-#include "watches.h"
+#include "src/api/changes/notes.h"
+#include "src/api/request/upgrade.h"
+#include "src/api/watch/render.h"
+#include "src/api/watch/watch.h"
+#include "src/api/watch/watches.h"
 
 static const char *const type_names[] = {
     [CHANGE_ADDED] = "ADDED", [CHANGE_MODIFIED] = "MODIFIED", [CHANGE_DELETED] = "DELETED"};

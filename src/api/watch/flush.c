@@ -1,8 +1,8 @@
-#include "flush.h"
+#include "src/api/watch/flush.h"
 #include "base/hash.h"
-#include "kinds/endpoints.h"
-#include "kinds/kinds.h"
-#include "render.h"
+#include "src/api/kinds/endpoints.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/watch/render.h"
 
 #include <string.h>
 

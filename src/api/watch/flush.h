@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_WATCH_FLUSH_H
 #define SHOAL_API_WATCH_FLUSH_H
 
-#include "changes/notes.h"
-#include "lookup/rendered.h"
+#include "src/api/changes/notes.h"
+#include "src/api/lookup/rendered.h"
 
 /* Logs the reported changes, as far as the time budget allows. Returns false if there were
  * none. */

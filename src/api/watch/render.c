@@ -1,16 +1,16 @@
-#include "render.h"
+#include "src/api/watch/render.h"
 
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "changes/changes.h"
-#include "custom/definitions.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "seal/at_rest.h"
-#include "status/status.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/status/status.h"
 
 /* Maximum time that a revision takes to propagate: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)

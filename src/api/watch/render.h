@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_WATCH_RENDER_H
 #define SHOAL_API_WATCH_RENDER_H
 
-#include "changes/change_log.h"
-#include "changes/notes.h"
-#include "resource/resource.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/changes/notes.h"
+#include "src/api/resource/resource.h"
 
 void render_change(struct api *api, const struct change_report *report);
 /* Returns the last state in which a watch selected an object that no longer matches, with the

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "changes/changes.h"
-#include "flush.h"
 #include "model/encoding/json_field.h"
-#include "watch.h"
+#include "src/api/changes/changes.h"
+#include "src/api/watch/flush.h"
+#include "src/api/watch/watch.h"
 
 /* A change that took longer to arrive may have been overtaken by many others. */
 #define ARRIVAL_MS_MAX 2000

@@ -1,7 +1,7 @@
 /* The store runs ahead of the log by the reports that wait to be rendered, and it changes between
  * the slices of a list. A snapshot renders the reports that concern it, on the request's time. No
  * stage waits for reports that arrive after it began, so a busy kind cannot starve it. */
-#include "snapshot.h"
+#include "src/api/watch/snapshot.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,8 +9,8 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "changes/notes.h"
-#include "flush.h"
+#include "src/api/changes/notes.h"
+#include "src/api/watch/flush.h"
 
 /* The number of objects that are verified between two looks at the clock. */
 #define VERIFIED_PER_LOOK 256

@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_WATCH_SNAPSHOT_H
 #define SHOAL_API_WATCH_SNAPSHOT_H
 
-#include "changes/keyset.h"
-#include "resource/resource.h"
+#include "src/api/changes/keyset.h"
+#include "src/api/resource/resource.h"
 
 enum snapshot_stage {
     SNAPSHOT_OPENING,   /* Logs the changes that precede the request, and chooses the position. */

@@ -1,19 +1,19 @@
 /* Serves watches. A watch without a revision first receives the existing objects. Each watch then
  * follows the change log from its own position, as fast as its client reads. It holds no events
  * itself: a client that falls behind the log gets 410 Expired. */
-#include "watch.h"
+#include "src/api/watch/watch.h"
 
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "changes/changes.h"
-#include "custom/definitions.h"
-#include "flush.h"
-#include "request/upgrade.h"
 #include "shoal/majority.h"
-#include "watches.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/definitions.h"
+#include "src/api/request/upgrade.h"
+#include "src/api/watch/flush.h"
+#include "src/api/watch/watches.h"
 
 /* Time for sending events in one event loop iteration. */
 #define BUDGET_US 2000

@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_WATCH_WATCH_H
 #define SHOAL_API_WATCH_WATCH_H
 
-#include "changes/change_log.h"
-#include "custom/conversion.h"
-#include "snapshot.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/watch/snapshot.h"
 
 /* The longest interval between bookmarks. Clients resume from them, so it must be well below
  * CHANGE_LOG_KEEP_MS. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WATCH_WATCHES_H
 #define SHOAL_API_WATCH_WATCHES_H
 
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
 
 /* ---- watch.c */
 /* Starts a watch. Takes ownership of the contents of `view`. */

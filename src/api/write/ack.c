@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "write.h"
+#include "src/api/write/write.h"
 
 /* By default, a write waits up to this long to become visible on all live nodes, so that the
  * client's next request can go to any node. */

@@ -3,13 +3,7 @@
  * rejects the Deployment itself, so that the user sees the error. */
 #include <string.h>
 
-#include "admission/plugins.h"
-#include "admission/port_conflicts.h"
-#include "admission/runtime_classes.h"
-#include "auth/trust.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "later_pods.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
@@ -17,9 +11,15 @@
 #include "model/object/implied.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/admitted.h"
-#include "shared_volume_warning.h"
-#include "strategies/strategies.h"
-#include "write.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/admission/port_conflicts.h"
+#include "src/api/admission/runtime_classes.h"
+#include "src/api/auth/trust.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/strategies/strategies.h"
+#include "src/api/write/later_pods.h"
+#include "src/api/write/shared_volume_warning.h"
+#include "src/api/write/write.h"
 
 /* How many existing workloads are checked, and how many are named in warnings, when a namespace's
  * Pod Security level becomes stricter. */

@@ -2,11 +2,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
-#include "resource/resource.h"
-#include "write.h"
+#include "src/api/resource/resource.h"
+#include "src/api/write/managers.h"
+#include "src/api/write/write.h"
 
 json_t *apply_read_config(struct api_request *request, const struct model_schema_object *schema)
 {

@@ -1,7 +1,5 @@
-#include "authors.h"
+#include "src/api/write/authors.h"
 
-#include "auth/authorize.h"
-#include "auth/trust.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -12,7 +10,9 @@
 #include "model/object/annotation.h"
 #include "model/object/authors.h"
 #include "model/object/implied.h"
-#include "strategies/strategies.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
+#include "src/api/strategies/strategies.h"
 
 #define AUTHORS_BYTES_MAX 1024
 

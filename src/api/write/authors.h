@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_AUTHORS_H
 #define SHOAL_API_WRITE_AUTHORS_H
 
-#include "stages.h"
+#include "src/api/write/stages.h"
 
 /* A stage that sets MODEL_ANNOTATION_AUTHORS in the validated object. */
 bool authors_record(struct write *write);

@@ -1,21 +1,21 @@
 /* Writes custom objects with the schema of their definition. */
 #include <string.h>
 
-#include "admission/port_conflicts.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "custom/custom.h"
-#include "floating/floating.h"
 #include "model/custom/object.h"
 #include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
-#include "request/request.h"
 #include "shoal/quarantine.h"
-#include "write.h"
+#include "src/api/admission/port_conflicts.h"
+#include "src/api/custom/custom.h"
+#include "src/api/floating/floating.h"
+#include "src/api/request/request.h"
+#include "src/api/write/write.h"
 
 /* Sets the write's `converted`, unless it is set or the object does not exist. */
 static bool find_current(struct write *write)

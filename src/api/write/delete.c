@@ -1,20 +1,20 @@
 /* Deletes a single object, with its propagation policy and grace period. */
-#include "delete.h"
-#include "kinds/implicit.h"
-#include "kinds/kinds.h"
+#include "src/api/write/delete.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/admit.h"
-#include "admission/port_conflicts.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
-#include "request/failures.h"
 #include "shoal/evictions.h"
 #include "shoal/quarantine.h"
-#include "write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/admission/port_conflicts.h"
+#include "src/api/request/failures.h"
+#include "src/api/write/write.h"
 
 /* ---- DeleteOptions */
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_API_WRITE_DELETE_H
 #define SHOAL_API_WRITE_DELETE_H
 
-#include "auth/authorize.h"
-#include "stages.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/write/stages.h"
 
 struct delete_options {
     struct preconditions preconditions;

@@ -2,17 +2,17 @@
  * are served in between. */
 #include <inttypes.h>
 
-#include "admission/admit.h"
-#include "admission/port_conflicts.h"
-#include "backends/backend.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "changes/changes.h"
-#include "custom/conversion.h"
-#include "delete.h"
 #include "model/encoding/json_field.h"
-#include "resource/resource.h"
-#include "write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/admission/port_conflicts.h"
+#include "src/api/backends/backend.h"
+#include "src/api/changes/changes.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/resource/resource.h"
+#include "src/api/write/delete.h"
+#include "src/api/write/write.h"
 
 #define BATCH_COUNT 16 /* Concurrent deletions. */
 /* The deadline of a request that waits for webhooks, as in Kubernetes. */

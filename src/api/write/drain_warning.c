@@ -1,14 +1,14 @@
-#include "drain_warning.h"
+#include "src/api/write/drain_warning.h"
 
 #include <string.h>
 
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
 #include "model/object/owner.h"
 #include "model/pod/identity.h"
 #include "shoal/stranded_pods.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 
 /* How many pods are named for each of the two causes, so that the headers stay small. */
 #define NAMED_PODS_MAX 3

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_DRAIN_WARNING_H
 #define SHOAL_API_WRITE_DRAIN_WARNING_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Warns about the pods of this node. */
 void drain_warn_of_node(struct api_request *request);

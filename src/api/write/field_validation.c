@@ -1,4 +1,4 @@
-#include "field_validation.h"
+#include "src/api/write/field_validation.h"
 
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "write.h"
+#include "src/api/write/write.h"
 
 static const char *const directives[] = {
     [MODEL_UNKNOWN_REJECTED] = "Strict",

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_FIELD_VALIDATION_H
 #define SHOAL_API_WRITE_FIELD_VALIDATION_H
 
-#include "stages.h"
+#include "src/api/write/stages.h"
 
 /* Parses the parameter, and returns how to treat unknown fields. Sends an error response and
  * returns false if it is invalid. */

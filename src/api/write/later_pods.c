@@ -1,12 +1,10 @@
-#include "later_pods.h"
+#include "src/api/write/later_pods.h"
 
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -16,7 +14,9 @@
 #include "model/object/revision.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
-#include "write.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/write/write.h"
 
 /* ---- Automatic rollbacks */
 

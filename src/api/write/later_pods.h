@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_WRITE_LATER_PODS_H
 #define SHOAL_API_WRITE_LATER_PODS_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* `changes_pods` is false if the write itself neither changes nor adds pods. Sends an error
  * response and returns false on denial. */

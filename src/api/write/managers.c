@@ -1,6 +1,6 @@
 /* Records the field managers of writes (model/patch/managed_fields.h), and reports their
  * conflicts. */
-#include "managers.h"
+#include "src/api/write/managers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,11 +9,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "request/failures.h"
-#include "write.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/request/failures.h"
+#include "src/api/write/write.h"
 
 void author_init(struct api_request *request, const struct resource_path *path,
                  struct author *author)

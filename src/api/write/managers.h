@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_WRITE_MANAGERS_H
 #define SHOAL_API_WRITE_MANAGERS_H
 
-#include "custom/conversion.h"
 #include "model/patch/managed_fields.h"
-#include "stages.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/write/stages.h"
 
 /* The field manager of a request. `writer` points into the other members. */
 struct author {

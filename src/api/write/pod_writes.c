@@ -1,23 +1,23 @@
-#include "pod_writes.h"
+#include "src/api/write/pod_writes.h"
 
 #include <string.h>
 
-#include "admission/admit.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
-#include "pods/mirrors.h"
-#include "quarantine.h"
-#include "request/failures.h"
+#include "src/api/admission/admit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/mirrors.h"
+#include "src/api/request/failures.h"
+#include "src/api/write/managers.h"
+#include "src/api/write/quarantine.h"
 
 /* Checks the preconditions of the first write against the assignment, and turns it into a creation.
  * Sends an error response and returns false on failure. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_WRITE_POD_WRITES_H
 #define SHOAL_API_WRITE_POD_WRITES_H
 
-#include "write.h"
+#include "src/api/write/write.h"
 
 bool pods_write(struct write *write);
 

@@ -1,10 +1,10 @@
 /* Checks that the status of an object is unchanged since a client read it. */
 
 #include "model/object/owner.h"
-#include "request/request.h"
-#include "resource/resource.h"
-#include "status/status.h"
-#include "write.h"
+#include "src/api/request/request.h"
+#include "src/api/resource/resource.h"
+#include "src/api/status/status.h"
+#include "src/api/write/write.h"
 
 /* Returns true if the object at `path` may have a stored status. Does not present the object. */
 static bool may_have_status(struct api *api, const struct resource_path *path)

@@ -1,16 +1,16 @@
-#include "quarantine.h"
+#include "src/api/write/quarantine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "request/pending.h"
-#include "request/routes.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/request/pending.h"
+#include "src/api/request/routes.h"
 
 /* ---- Admission */
 

@@ -3,8 +3,8 @@
 #ifndef SHOAL_API_WRITE_QUARANTINE_H
 #define SHOAL_API_WRITE_QUARANTINE_H
 
-#include "request/request.h"
 #include "shoal/quarantine.h"
+#include "src/api/request/request.h"
 
 /* Serve GET /shoal/v1/quarantines and DELETE /shoal/v1/quarantines/{name}. */
 void quarantines_list(struct api_request *request);

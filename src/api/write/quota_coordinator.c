@@ -1,9 +1,9 @@
 /* Forwards the writes that raise quota usage to the namespace's coordinator, and has them wait for
  * their turn there (shoal/quotas.h). */
-#include "quota_coordinator.h"
+#include "src/api/write/quota_coordinator.h"
 
-#include "lookup/lookup.h"
 #include "shoal/quotas.h"
+#include "src/api/lookup/lookup.h"
 
 /* Returns false if this node decides the write. A node decides whatever a peer has forwarded to it,
  * even if it considers another node the coordinator. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 #define SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 
-#include "stages.h"
+#include "src/api/write/stages.h"
 
 /* A stage. Returns false if the write needs forwarding to the namespace's coordinator, or must wait
  * for an earlier write. */

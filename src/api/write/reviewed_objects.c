@@ -1,15 +1,8 @@
 /* Builds the objects that admission sees for a write of a whole object. */
 #include <string.h>
 
-#include "admission/admit.h"
-#include "admission/default_forms.h"
-#include "admission/defaults.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "field_validation.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "managers.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -18,12 +11,19 @@
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "model/validation/status.h"
-#include "pods/pod_defaults.h"
-#include "quota_coordinator.h"
 #include "shoal/quarantine.h"
-#include "status/status.h"
-#include "strategies/namespace_lifecycle.h"
-#include "write.h"
+#include "src/api/admission/admit.h"
+#include "src/api/admission/default_forms.h"
+#include "src/api/admission/defaults.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/pod_defaults.h"
+#include "src/api/status/status.h"
+#include "src/api/strategies/namespace_lifecycle.h"
+#include "src/api/write/field_validation.h"
+#include "src/api/write/managers.h"
+#include "src/api/write/quota_coordinator.h"
+#include "src/api/write/write.h"
 
 /* Takes ownership of `object`, which may be NULL. */
 static json_t *in_request_version(const struct api_request *request, json_t *object)

@@ -1,13 +1,13 @@
-#include "scale_basis.h"
+#include "src/api/write/scale_basis.h"
 
 #include <string.h>
 
 #include "base/minmax.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/scale_decision.h"
+#include "src/api/kinds/kinds.h"
 
 /* Returns true if the client asks for another count than the one that it can read. */
 static bool chooses_count(const struct write *write, const struct kube_scale_decision *decision,

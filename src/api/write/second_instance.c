@@ -1,4 +1,4 @@
-#include "second_instance.h"
+#include "src/api/write/second_instance.h"
 
 #include <string.h>
 

@@ -1,11 +1,9 @@
-#include "shared_volume_warning.h"
+#include "src/api/write/shared_volume_warning.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
 #include "model/kube/kubernetes.h"
@@ -15,7 +13,9 @@
 #include "model/object/volume.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/volume_type.h"
-#include "second_instance.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/write/second_instance.h"
 
 #define CORRUPTS "which corrupts most databases"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_SHARED_VOLUME_WARNING_H
 #define SHOAL_API_WRITE_SHARED_VOLUME_WARNING_H
 
-#include "request/request.h"
+#include "src/api/request/request.h"
 
 /* Warns if the write of a workload, an autoscaler or a PVC lets two pods write to a volume that is
  * meant for one. `before` and `after` are canonical; `before` is empty for a new object.

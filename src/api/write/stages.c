@@ -1,4 +1,4 @@
-#include "stages.h"
+#include "src/api/write/stages.h"
 
 #include <stdio.h>
 

@@ -12,8 +12,8 @@
 #ifndef SHOAL_API_WRITE_STAGES_H
 #define SHOAL_API_WRITE_STAGES_H
 
-#include "request/request.h"
 #include "seal/digest.h"
+#include "src/api/request/request.h"
 
 /* stages.c has the table of transitions. */
 enum write_state {

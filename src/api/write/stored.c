@@ -1,8 +1,8 @@
 /* The object that a write replaces, as trees that its stages share (docs/adr/0282). */
-#include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
-#include "resource/resource.h"
-#include "stages.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/resource/resource.h"
+#include "src/api/write/stages.h"
 
 json_t *write_stored(struct write *write)
 {

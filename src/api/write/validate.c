@@ -1,23 +1,23 @@
 /* Fills in the fields that the URL implies, applies defaults, and validates the result. */
 #include <string.h>
 
-#include "admission/default_forms.h"
-#include "admission/plugins.h"
-#include "admission/runtime_classes.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "field_validation.h"
-#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
 #include "model/pod/sizes.h"
-#include "strategies/namespace_lifecycle.h"
-#include "strategies/strategies.h"
-#include "write.h"
+#include "src/api/admission/default_forms.h"
+#include "src/api/admission/plugins.h"
+#include "src/api/admission/runtime_classes.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/strategies/namespace_lifecycle.h"
+#include "src/api/strategies/strategies.h"
+#include "src/api/write/field_validation.h"
+#include "src/api/write/write.h"
 
 /* The suffix of generated names, as in Kubernetes. The alphabet has no vowels, to avoid words. */
 #define NAME_SUFFIX_CHARS 5

@@ -2,20 +2,20 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "custom/conversion.h"
-#include "kinds/autoscalers.h"
-#include "kinds/implicit.h"
-#include "kinds/kinds.h"
-#include "lookup/lookup.h"
-#include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/scale_decision.h"
 #include "model/patch/patch.h"
-#include "pods/pod_defaults.h"
-#include "request/failures.h"
 #include "shoal/quarantine.h"
-#include "write.h"
+#include "src/api/custom/conversion.h"
+#include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/implicit.h"
+#include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/pods/pod_defaults.h"
+#include "src/api/request/failures.h"
+#include "src/api/write/managers.h"
+#include "src/api/write/write.h"
 
 bool write_begin(struct api_request *request, const struct model_kind_info *kind,
                  struct core_request *core_request)

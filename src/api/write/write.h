@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_WRITE_H
 #define SHOAL_API_WRITE_WRITE_H
 
-#include "stages.h"
+#include "src/api/write/stages.h"
 
 /* ---- ack.c */
 /* Maximum ackTimeout. It must be shorter than REQUEST_TIMEOUT_MS. */

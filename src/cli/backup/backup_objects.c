@@ -1,20 +1,20 @@
-#include "backup_objects.h"
+#include "src/cli/backup/backup_objects.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "arguments.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/catalog.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/object/volume.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/arguments.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 struct selection {
     struct cli *cli;

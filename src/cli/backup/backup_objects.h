@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_BACKUP_OBJECTS_H
 #define SHOAL_CLI_BACKUP_OBJECTS_H
 
-#include "cli_internal.h"
 #include "model/kind.h"
+#include "src/cli/cli_internal.h"
 
 /* The exit code of a restore that has skipped something, but has not failed. */
 #define RESTORE_EXIT_SKIPPED 3

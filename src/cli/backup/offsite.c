@@ -1,14 +1,14 @@
-#include "offsite.h"
+#include "src/cli/backup/offsite.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "os/file.h"
+#include "src/cli/client/resource.h"
 
 #define FILE_BYTES_MAX ((size_t)32 << 10)
 

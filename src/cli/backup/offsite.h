@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_BACKUP_OFFSITE_H
 #define SHOAL_CLI_BACKUP_OFFSITE_H
 
-#include "backup_objects.h"
+#include "src/cli/backup/backup_objects.h"
 
 #define OFFSITE_PATH "/shoal/v1/backups"
 

@@ -5,13 +5,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup.h"
 #include "model/units/display.h"
-#include "offsite.h"
-#include "output/table.h"
-#include "volumes/volume.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/volumes/volume.h"
 
 #define POLL_MS 500
 

@@ -3,11 +3,11 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
-#include "offsite.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/client/resource.h"
 
 /* Returns true if a user has deleted the volume's PVC, so that it is on its way to the trash. */
 static bool is_being_reclaimed(const json_t *volume)

@@ -1,7 +1,7 @@
 /* shoal restore: restores selected objects from a backup into the running cluster. */
 #include "base/array.h"
 #include "base/text.h"
-#include "offsite.h"
+#include "src/cli/backup/offsite.h"
 
 static const struct cli_option options[] = {
     {.name = "backup",

@@ -3,12 +3,12 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
-#include "offsite.h"
-#include "output/output.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 struct entries {
     const struct offsite *offsite;

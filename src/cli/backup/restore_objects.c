@@ -5,11 +5,11 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
-#include "restore_order.h"
-#include "restore_owners.h"
+#include "src/cli/backup/restore_order.h"
+#include "src/cli/backup/restore_owners.h"
+#include "src/cli/client/resource.h"
 
 static bool claim_exists(const struct restore *restore, const char *namespace_name,
                          const char *name)

@@ -6,13 +6,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
 #include "model/object/volume_attachment.h"
 #include "model/pod/local_image.h"
-#include "offsite.h"
-#include "output/output.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 /* ---- Objects that refer to things of the old cluster */
 

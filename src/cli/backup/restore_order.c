@@ -1,4 +1,4 @@
-#include "restore_order.h"
+#include "src/cli/backup/restore_order.h"
 
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
-#include "restore_owners.h"
+#include "src/cli/backup/restore_owners.h"
 
 static bool has_owners(const struct backup_object *object)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_BACKUP_RESTORE_ORDER_H
 #define SHOAL_CLI_BACKUP_RESTORE_ORDER_H
 
-#include "backup_objects.h"
+#include "src/cli/backup/backup_objects.h"
 
 /* A failure stops its namespace at the end of its stage, so
  * that no pod starts without its Secret or NetworkPolicy, and no operator generates a new one. */

@@ -1,14 +1,14 @@
-#include "restore_owners.h"
+#include "src/cli/backup/restore_owners.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "client/catalog.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/patch.h"
 
 #define PENDING_OWNERS "shoal.dev/pending-owners"
 /* An operator may be updating the object at the same time. */

@@ -4,7 +4,7 @@
 #ifndef SHOAL_CLI_BACKUP_RESTORE_OWNERS_H
 #define SHOAL_CLI_BACKUP_RESTORE_OWNERS_H
 
-#include "restore_write.h"
+#include "src/cli/backup/restore_write.h"
 
 /* Returns true if the object, which may be NULL, has references that wait for their owners. */
 bool restore_owners_are_pending(const json_t *object);

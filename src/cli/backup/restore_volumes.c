@@ -6,14 +6,14 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/backup.h"
 #include "model/object/volume.h"
-#include "offsite.h"
-#include "output/output.h"
-#include "restore_owners.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/backup/restore_owners.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/output/output.h"
 
 #define ADOPTED_PATCH "{\"metadata\":{\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING "\":null}}}"
 /* The ID of the backup that the PVC got its data from, by which a repeated restore knows it. */

@@ -1,18 +1,18 @@
-#include "restore_write.h"
+#include "src/cli/backup/restore_write.h"
 
 #include <string.h>
 
 #include "base/json_list.h"
 #include "base/text.h"
-#include "client/catalog.h"
-#include "client/resource.h"
 #include "model/admission/grants.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
 #include "model/object/backup.h"
 #include "model/object/storage_class.h"
-#include "output/output.h"
-#include "restore_owners.h"
+#include "src/cli/backup/restore_owners.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 /* ---- The object to write */
 

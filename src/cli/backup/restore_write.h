@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_BACKUP_RESTORE_WRITE_H
 #define SHOAL_CLI_BACKUP_RESTORE_WRITE_H
 
-#include "backup_objects.h"
+#include "src/cli/backup/backup_objects.h"
 
 struct restore {
     struct cli *cli;

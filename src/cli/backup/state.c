@@ -3,13 +3,13 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "arguments.h"
-#include "backup_objects.h"
-#include "cli_internal.h"
-#include "client/client.h"
 #include "os/file.h"
 #include "os/platform.h"
-#include "output/output.h"
+#include "src/cli/arguments.h"
+#include "src/cli/backup/backup_objects.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
 
 static const struct cli_option save_options[] = {
     {.name = "data-dir",

@@ -7,13 +7,13 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 #include "model/units/timestamp.h"
-#include "offsite.h"
-#include "output/output.h"
-#include "volumes/volume.h"
+#include "src/cli/backup/offsite.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/volumes/volume.h"
 
 #define TIMEOUT_TEXT "10m"
 #define POLL_MS      250

@@ -1,6 +1,6 @@
-#include "ack.h"
+#include "src/cli/client/ack.h"
 
-#include "arguments.h"
+#include "src/cli/arguments.h"
 
 #define TIMEOUT_S_MAX 25 /* Must be below the agent's 30 s limit per request. */
 

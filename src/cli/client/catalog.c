@@ -1,4 +1,4 @@
-#include "catalog.h"
+#include "src/cli/client/catalog.h"
 
 #include <string.h>
 #include <strings.h>
@@ -8,9 +8,9 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
 
 struct entry {
     struct entry *next;

@@ -4,8 +4,8 @@
 #ifndef SHOAL_CLI_CLIENT_CATALOG_H
 #define SHOAL_CLI_CLIENT_CATALOG_H
 
-#include "cli_internal.h"
 #include "model/kind.h"
+#include "src/cli/cli_internal.h"
 
 /* Reads discovery, unless that has been done. */
 int catalog_load(struct cli *cli, const struct cli_arguments *arguments, struct error *error);

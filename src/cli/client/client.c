@@ -1,4 +1,4 @@
-#include "client.h"
+#include "src/cli/client/client.h"
 
 #include <inttypes.h>
 #include <signal.h>

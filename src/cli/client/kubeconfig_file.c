@@ -1,4 +1,4 @@
-#include "kubeconfig_file.h"
+#include "src/cli/client/kubeconfig_file.h"
 
 #include <ctype.h>
 #include <string.h>

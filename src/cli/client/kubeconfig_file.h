@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "cli/transport.h"
-#include "login/plugin.h"
+#include "src/cli/login/plugin.h"
 
 #define KUBECONFIG_BYTES_MAX ((size_t)8 << 20)
 /* The context in the output of `shoal kubeconfig` that is not a particular node. */

@@ -1,4 +1,4 @@
-#include "manifests.h"
+#include "src/cli/client/manifests.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -10,13 +10,13 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/units/display.h"
-#include "output/output.h"
-#include "resource.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 #define READ_BYTES 65536
 

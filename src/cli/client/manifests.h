@@ -3,9 +3,9 @@
 #ifndef SHOAL_CLI_CLIENT_MANIFESTS_H
 #define SHOAL_CLI_CLIENT_MANIFESTS_H
 
-#include "arguments.h"
-#include "cli_internal.h"
 #include "model/load.h"
+#include "src/cli/arguments.h"
+#include "src/cli/cli_internal.h"
 
 #define MANIFEST_FILES_MAX   1000 /* Maximum manifest files, including those in directories. */
 #define MANIFEST_OBJECTS_MAX 10000

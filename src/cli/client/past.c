@@ -1,4 +1,4 @@
-#include "past.h"
+#include "src/cli/client/past.h"
 
 #include <inttypes.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_CLIENT_PAST_H
 #define SHOAL_CLI_CLIENT_PAST_H
 
-#include "resource.h"
+#include "src/cli/client/resource.h"
 
 struct past_query {
     const char *section;        /* "usage" or "warnings" */

@@ -1,9 +1,9 @@
-#include "patch.h"
+#include "src/cli/client/patch.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Returns true for an operand such as "a=b" or "a-". Object names cannot have these forms. */
 static bool is_change(const char *operand)

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_CLIENT_PATCH_H
 #define SHOAL_CLI_CLIENT_PATCH_H
 
-#include "client.h"
-#include "resource.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
 
 #define PATCH_MERGE     "application/merge-patch+json"
 #define PATCH_JSON      "application/json-patch+json"

@@ -1,14 +1,14 @@
-#include "resource.h"
+#include "src/cli/client/resource.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
-#include "output/output.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/output/output.h"
 
 /* ---- Parsing operands */
 

@@ -4,12 +4,12 @@
 
 #include <jansson.h>
 
-#include "arguments.h"
 #include "base/buf.h"
 #include "base/percent.h"
-#include "cli_internal.h"
-#include "client.h"
 #include "model/kind.h"
+#include "src/cli/arguments.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 #define RESOURCES_MAX 64 /* Maximum resources on one command line. */
 

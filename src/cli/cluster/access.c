@@ -1,11 +1,11 @@
 /* Implements `shoal access create` and `list`, which manage API credentials. */
-#include "access.h"
+#include "src/cli/cluster/access.h"
 
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 static const struct cli_option create_options[] = {
     {.name = "role", .value = "admin|edit|view|none", .help = "Role to grant"},

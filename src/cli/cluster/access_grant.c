@@ -5,11 +5,11 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "client/resource.h"
 #include "model/admission/grants.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
 #include "model/validation/name.h"
+#include "src/cli/client/resource.h"
 
 /* Creates or replaces the object. Takes ownership of `object`. */
 static int put_grant_object(struct client *client, const struct model_kind_info *kind,

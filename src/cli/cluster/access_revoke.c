@@ -1,14 +1,14 @@
 /* Implements `shoal access revoke`, which removes a user and lists what they leave behind. */
 #include <string.h>
 
-#include "access.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/authors.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/cluster/access.h"
+#include "src/cli/output/table.h"
 
 static void add_leftover(struct table *table, const char *namespace_name, const char *title,
                          const char *reason, const char *user)

@@ -1,11 +1,11 @@
 /* shoal alert add, list, test and remove: manage the webhooks that receive alerts. */
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 #define PATH "/shoal/v1/alerts"
 

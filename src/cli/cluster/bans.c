@@ -1,12 +1,12 @@
 /* shoal node ban and unban: exclude a node from the cluster by its key. */
 #include "base/json_foreach.h"
-#include "client/client.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
-#include "volumes/volume.h"
-#include "volumes/volume_move.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/volumes/volume.h"
+#include "src/cli/volumes/volume_move.h"
 
 static int change(struct cli *cli, const struct cli_arguments *arguments, const char *method,
                   const char *reason, struct error *error)

@@ -1,9 +1,9 @@
 /* shoal dashboard: prints the dashboard's addresses and a login link. */
 #include <stdio.h>
 
-#include "cli_internal.h"
-#include "client/client.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 #define NODES_SHOWN_MAX 5
 

@@ -1,16 +1,16 @@
 /* shoal cordon, uncordon and drain: prepare nodes for maintenance. */
-#include "drain.h"
+#include "src/cli/cluster/drain.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "client/patch.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
 #include "model/units/timestamp.h"
-#include "volumes/volume_move.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/volumes/volume_move.h"
 
 #define POLL_MS        250
 #define TIMEOUT_TEXT   "5m"

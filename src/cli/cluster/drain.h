@@ -4,8 +4,8 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
-#include "client/client.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 struct drain {
     struct cli *cli;

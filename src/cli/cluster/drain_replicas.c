@@ -4,10 +4,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "drain.h"
 #include "model/encoding/json_field.h"
-#include "volumes/volume.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/cluster/drain.h"
+#include "src/cli/volumes/volume.h"
 
 #define REPLICAS_POLL_MS 500
 

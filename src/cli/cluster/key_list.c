@@ -4,11 +4,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "output/table.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
+#include "src/cli/output/table.h"
 
 static void add_names(struct table *table, enum tone tone, const json_t *names)
 {

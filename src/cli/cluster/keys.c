@@ -6,12 +6,12 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/client.h"
-#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "output/table.h"
+#include "src/cli/client/client.h"
+#include "src/cli/confirm.h"
+#include "src/cli/output/output.h"
+#include "src/cli/output/table.h"
 
 #define KEYS_PATH "/shoal/v1/keys"
 #define POLL_MS   200

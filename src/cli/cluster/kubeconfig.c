@@ -1,6 +1,6 @@
 /* shoal kubeconfig: generates a kubeconfig for shoal, kubectl and Kubernetes client libraries, and
  * merges it into an existing file. */
-#include "kubeconfig.h"
+#include "src/cli/cluster/kubeconfig.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -10,15 +10,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/kubeconfig_file.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
 #include "os/file.h"
-#include "output/output.h"
+#include "src/cli/client/kubeconfig_file.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/cluster/access.h"
+#include "src/cli/output/output.h"
 
 /* The credential used when --access is not given. */
 #define ACCESS_DEFAULT  "admin"

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* The arguments of kubeconfig_merge() and kubeconfig_set_ssh_hosts(). */
 struct kubeconfig_change {

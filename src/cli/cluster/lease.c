@@ -1,10 +1,10 @@
 /* shoal lease list and reset: manage strong leases (proto/registers.md 5). */
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 #define LEASES "/apis/coordination.k8s.io/v1"
 

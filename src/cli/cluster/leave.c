@@ -4,11 +4,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "drain.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "volumes/volume_move.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/cluster/drain.h"
+#include "src/cli/volumes/volume_move.h"
 
 /* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s to hand
  * over the node's vote on leases, and 40 s for pods to stop. */

@@ -1,9 +1,9 @@
 /* shoal node remove: retires a node that has failed. */
 #include "base/json_foreach.h"
-#include "cli_internal.h"
-#include "client/resource.h"
-#include "confirm.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/confirm.h"
 
 /* Deletes the Node. `options` is the DeleteOptions, and is consumed. */
 static int delete_node(struct client *client, const char *name, bool keeps_volumes, json_t *options,

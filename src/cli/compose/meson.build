@@ -1,5 +1,4 @@
 compose_inc = include_directories('include')
-compose_private_inc = include_directories('.') # For tests/unit/cli/compose.
 compose_lib = static_library('compose',
   combine ? units : files(
     'notes.c',

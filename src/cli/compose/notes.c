@@ -1,6 +1,6 @@
 /* Prints the notes of a project, so that the few that matter are not lost among the others. */
 #include "base/json_foreach.h"
-#include "source.h"
+#include "src/cli/compose/source.h"
 
 #define LISTED_FIELDS_MAX 6
 

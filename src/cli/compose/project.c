@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 /* A project name is a valid label value, unless it is long or ends with "-" or "_". */
 static const char *label_for(struct compose_source *source, const char *name)

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/kind.h"
-#include "source.h"
+#include "src/cli/compose/source.h"
 
 #define SNAPSHOT_SERVICES_MAX 1000 /* Ordering the services takes quadratic time. */
 /* A snapshot may be forged, and the names of its services are printed. */

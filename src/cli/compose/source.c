@@ -1,4 +1,4 @@
-#include "source.h"
+#include "src/cli/compose/source.h"
 
 #include <stdarg.h>
 

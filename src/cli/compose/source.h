@@ -5,7 +5,7 @@
 
 #include "compose/project.h"
 #include "model/encoding/yaml_reader.h"
-#include "tree.h"
+#include "src/cli/compose/tree.h"
 
 /* Maximum size of one file, and of one value after interpolation. */
 #define SOURCE_FILE_BYTES_MAX ((size_t)1 << 20)

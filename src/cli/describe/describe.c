@@ -1,18 +1,18 @@
 /* shoal describe: the command and its formatting helpers. */
-#include "describe.h"
+#include "src/cli/describe/describe.h"
 
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "events.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/describe/events.h"
+#include "src/cli/output/table.h"
 
 #define NAME_COLUMN 18
 

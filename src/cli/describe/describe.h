@@ -4,8 +4,8 @@
 
 #include <jansson.h>
 
-#include "client/client.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/output/output.h"
 
 struct describe {
     struct cli *cli;

@@ -6,11 +6,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "describe.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/describe/describe.h"
+#include "src/cli/output/table.h"
 
 static void addresses(const struct describe *describe, const json_t *ingress)
 {

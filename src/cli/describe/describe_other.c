@@ -3,10 +3,10 @@
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "describe.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
-#include "output/table.h"
+#include "src/cli/describe/describe.h"
+#include "src/cli/output/table.h"
 
 /* ---- Deployments */
 

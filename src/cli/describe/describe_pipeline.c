@@ -4,11 +4,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "describe.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
-#include "workloads/pipeline.h"
+#include "src/cli/describe/describe.h"
+#include "src/cli/output/table.h"
+#include "src/cli/workloads/pipeline.h"
 
 static enum tone tone_of(const char *phase)
 {

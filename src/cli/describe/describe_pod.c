@@ -4,9 +4,9 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "describe.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
+#include "src/cli/describe/describe.h"
 
 static void container_state(const struct describe *describe, const char *name, const json_t *state)
 {

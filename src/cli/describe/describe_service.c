@@ -5,10 +5,10 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "describe.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/describe/describe.h"
+#include "src/cli/output/table.h"
 
 static void addresses(const struct describe *describe, const json_t *service)
 {

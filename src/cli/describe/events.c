@@ -1,5 +1,5 @@
 /* shoal events: lists and watches events. */
-#include "events.h"
+#include "src/cli/describe/events.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,11 +7,11 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/text.h"
-#include "client/past.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/columns.h"
+#include "src/cli/client/past.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/columns.h"
 
 #define DESCRIBED_COUNT_MAX 20
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_DESCRIBE_EVENTS_H
 #define SHOAL_CLI_DESCRIBE_EVENTS_H
 
-#include "describe.h"
 #include "model/kind.h"
+#include "src/cli/describe/describe.h"
 
 /* Prints a table of the object's newest events, or "<none>". */
 int events_describe(const struct describe *describe, const struct model_kind_info *kind,

@@ -1,4 +1,4 @@
-#include "build_context.h"
+#include "src/cli/images/build_context.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -10,13 +10,13 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "build_inputs.h"
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "os/platform.h"
 #include "os/thread.h"
-#include "pods/session.h"
+#include "src/cli/images/build_inputs.h"
+#include "src/cli/pods/session.h"
 #include "tar/tarball.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)

@@ -3,9 +3,9 @@
 #define SHOAL_CLI_BUILD_CONTEXT_H
 
 #include "base/arena.h"
-#include "client/client.h"
 #include "dockerfile/ignore.h"
-#include "images_build.h"
+#include "src/cli/client/client.h"
+#include "src/cli/images/images_build.h"
 
 struct build_context {
     const char *directory;

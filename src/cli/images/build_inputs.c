@@ -1,4 +1,4 @@
-#include "build_inputs.h"
+#include "src/cli/images/build_inputs.h"
 
 #include <fcntl.h>
 #include <string.h>

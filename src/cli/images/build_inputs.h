@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_BUILD_INPUTS_H
 #define SHOAL_CLI_BUILD_INPUTS_H
 
-#include "images_build.h"
+#include "src/cli/images/images_build.h"
 
 #define BUILD_SECRET_BYTES_MAX ((size_t)500 << 10) /* As in BuildKit. */
 

@@ -1,12 +1,12 @@
-#include "build_pod.h"
+#include "src/cli/images/build_pod.h"
 
 #include <string.h>
 
 #include "base/array.h"
-#include "client/resource.h"
-#include "images.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/images/images.h"
 
 #define START_MS_MAX  (5 * 60 * 1000)
 #define REMOVE_MS_MAX 10000

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_BUILD_POD_H
 #define SHOAL_CLI_BUILD_POD_H
 
-#include "images_build.h"
-#include "pods/own_pod.h"
+#include "src/cli/images/images_build.h"
+#include "src/cli/pods/own_pod.h"
 
 /* Creates the pod and waits until it runs. Call build_pod_remove() even after a failure. */
 int build_pod_start(struct own_pod *pod, const struct build_request *request, struct error *error);

@@ -7,12 +7,12 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "images.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/local_image.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/images/images.h"
+#include "src/cli/output/table.h"
 
 #define PIECE_BYTES ((size_t)128 << 10)
 /* Response timeout. It is long because the agent is silent while it unpacks an image. */

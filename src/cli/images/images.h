@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-#include "cli_internal.h"
-#include "client/client.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 /* clang-format off */
 #define IMAGES_OPTION_NAMESPACE \

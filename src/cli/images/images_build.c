@@ -1,16 +1,16 @@
 /* shoal image build: creates a pod, and sends it the build (docs/adr/0094). */
-#include "images_build.h"
+#include "src/cli/images/images_build.h"
 
 #include <string.h>
 
 #include "base/arena.h"
 #include "base/text.h"
-#include "build_context.h"
-#include "build_pod.h"
-#include "images.h"
 #include "model/pod/build_pod.h"
 #include "model/pod/local_image.h"
-#include "pods/session.h"
+#include "src/cli/images/build_context.h"
+#include "src/cli/images/build_pod.h"
+#include "src/cli/images/images.h"
+#include "src/cli/pods/session.h"
 
 static const struct cli_option options[] = {
     IMAGES_OPTION_NAMESPACE,

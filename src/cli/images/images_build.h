@@ -6,7 +6,7 @@
 #define SHOAL_CLI_IMAGES_BUILD_H
 
 #include "base/buf.h"
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* All strings are borrowed. */
 struct build_request {

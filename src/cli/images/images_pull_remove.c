@@ -4,13 +4,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/client.h"
-#include "client/resource.h"
-#include "images.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
-#include "output/output.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/images/images.h"
+#include "src/cli/output/output.h"
 
 struct pull {
     struct cli *cli;

@@ -2,9 +2,9 @@
  * and with this user's credentials. */
 #include <errno.h>
 
-#include "images.h"
 #include "model/units/display.h"
 #include "os/file.h"
+#include "src/cli/images/images.h"
 
 #define PASSWORD_BYTES_MAX 16384 /* Some registries take a JSON key file as the password. */
 

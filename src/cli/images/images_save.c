@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include "base/json_foreach.h"
-#include "cli_internal.h"
-#include "client/client.h"
-#include "client/resource.h"
-#include "images.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/images/images.h"
 #include "tar/writer.h"
 
 struct archive {

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/resource.h"
-#include "images.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/images/images.h"
 
 const struct cli_option images_options_namespace[] = {IMAGES_OPTION_NAMESPACE, {.name = NULL}};
 

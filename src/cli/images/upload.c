@@ -1,4 +1,4 @@
-#include "upload.h"
+#include "src/cli/images/upload.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -16,9 +16,9 @@
 #include "model/units/display.h"
 #include "os/platform.h"
 #include "os/thread.h"
-#include "output/output.h"
-#include "upload_chunks.h"
-#include "upload_layers.h"
+#include "src/cli/images/upload_chunks.h"
+#include "src/cli/images/upload_layers.h"
+#include "src/cli/output/output.h"
 
 #define UPLOAD_TYPE "application/vnd.oci.image."
 /* These limits keep the parts within the node's build cache. */

@@ -3,7 +3,7 @@
 #define SHOAL_CLI_IMAGES_UPLOAD_H
 
 #include "dockerfile/ignore.h"
-#include "images.h"
+#include "src/cli/images/images.h"
 
 struct upload_request {
     const char *path; /* A directory becomes the image's root, and a file becomes "/file". */

@@ -1,4 +1,4 @@
-#include "upload_chunks.h"
+#include "src/cli/images/upload_chunks.h"
 
 #include <stdlib.h>
 

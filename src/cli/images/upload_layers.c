@@ -1,4 +1,4 @@
-#include "upload_layers.h"
+#include "src/cli/images/upload_layers.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_IMAGES_UPLOAD_LAYERS_H
 #define SHOAL_CLI_IMAGES_UPLOAD_LAYERS_H
 
+#include "src/cli/images/upload.h"
 #include "tar/writer.h"
-#include "upload.h"
 
 #define UPLOAD_LAYERS_MAX 120 /* A pod can mount 128. */
 

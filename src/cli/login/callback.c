@@ -1,4 +1,4 @@
-#include "callback.h"
+#include "src/cli/login/callback.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,4 +1,4 @@
-#include "id_token.h"
+#include "src/cli/login/id_token.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -11,12 +11,12 @@
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "callback.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "os/file.h"
-#include "output/output.h"
+#include "src/cli/login/callback.h"
+#include "src/cli/output/output.h"
 
 #define TOKEN_CACHE_BYTES_MAX ((size_t)1 << 20)
 

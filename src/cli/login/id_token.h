@@ -3,8 +3,8 @@
 #ifndef SHOAL_CLI_LOGIN_ID_TOKEN_H
 #define SHOAL_CLI_LOGIN_ID_TOKEN_H
 
-#include "cli_internal.h"
-#include "plugin.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/login/plugin.h"
 
 /* Appends a cached or refreshed token. If there is none and stderr is a terminal, or if
  * `starts_over` is set, prints a URL and waits for the user to log in there. */

@@ -1,10 +1,10 @@
 /* shoal login: logs in through the identity provider, for a person or as kubectl's plugin. */
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "client/client.h"
-#include "id_token.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/login/id_token.h"
+#include "src/cli/output/output.h"
 
 static const char *plugin_value(const struct cli_arguments *arguments, const char *name)
 {

@@ -1,4 +1,4 @@
-#include "plugin.h"
+#include "src/cli/login/plugin.h"
 
 #include <string.h>
 

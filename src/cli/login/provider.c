@@ -4,11 +4,11 @@
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "client/client.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
-#include "output/output.h"
-#include "plugin.h"
+#include "src/cli/client/client.h"
+#include "src/cli/login/plugin.h"
+#include "src/cli/output/output.h"
 
 #define PROVIDER_CA_BYTES_MAX ((size_t)64 << 10)
 #define PROVIDER_POLL_MS      100

@@ -1,8 +1,8 @@
 /* shoal api-resources: lists the supported resource types. */
 #include "base/array.h"
-#include "cli_internal.h"
 #include "model/kind.h"
-#include "output/table.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/output/table.h"
 
 static const struct cli_option options[] = {
     {.name = "no-headers", .help = "Do not print headers"},

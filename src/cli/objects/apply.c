@@ -1,18 +1,18 @@
 /* shoal apply: applies manifests to the cluster. */
 #include <string.h>
 
-#include "apply.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client/ack.h"
-#include "client/catalog.h"
-#include "client/resource.h"
-#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "prune.h"
-#include "workloads/rollout.h"
+#include "src/cli/client/ack.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/confirm.h"
+#include "src/cli/objects/apply.h"
+#include "src/cli/objects/prune.h"
+#include "src/cli/output/output.h"
+#include "src/cli/workloads/rollout.h"
 
 #define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
 #define QUERY               "?fieldManager=shoal&fieldValidation=Strict&force=true"

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_OBJECTS_APPLY_H
 #define SHOAL_CLI_OBJECTS_APPLY_H
 
-#include "client/client.h"
-#include "client/manifests.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/manifests.h"
 
 /* Sends a server-side apply request for the object as written in its file. `query` is appended to
  * the path and starts with "?". Returns 0 if a response arrived, whatever its status. */

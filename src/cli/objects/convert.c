@@ -1,10 +1,10 @@
 /* shoal convert: prints the manifests of a Compose project. */
-#include "objects/convert.h"
+#include "src/cli/objects/convert.h"
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/yaml_writer.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,

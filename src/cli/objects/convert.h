@@ -2,9 +2,9 @@
 #ifndef SHOAL_CLI_OBJECTS_CONVERT_H
 #define SHOAL_CLI_OBJECTS_CONVERT_H
 
-#include "arguments.h"
-#include "cli_internal.h"
 #include "compose/project.h"
+#include "src/cli/arguments.h"
+#include "src/cli/cli_internal.h"
 
 /* Entries for a command's option table. */
 /* clang-format off */

@@ -3,10 +3,10 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "create_data.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/objects/create_data.h"
+#include "src/cli/output/output.h"
 
 static const struct cli_option create_options[] = {
     {.name = "namespace",

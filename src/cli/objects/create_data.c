@@ -1,4 +1,4 @@
-#include "create_data.h"
+#include "src/cli/objects/create_data.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "arguments.h"
+#include "src/cli/arguments.h"
 
 /* Adds the entries from the command-line options to the manifest `object`. Fails if a file cannot
  * be read, or with ERROR_INVALID if an option is missing or invalid. */

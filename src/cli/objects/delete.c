@@ -4,15 +4,15 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/ack.h"
-#include "client/client.h"
-#include "client/manifests.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "volumes/volume.h"
+#include "src/cli/client/ack.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/manifests.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/volumes/volume.h"
 
 #define POLL_MS           200
 #define NAMESPACE_POLL_MS 50

@@ -1,8 +1,8 @@
 /* shoal diff: compares manifests with the live objects. */
-#include "apply.h"
-#include "client/resource.h"
 #include "model/encoding/yaml_writer.h"
-#include "output/line_diff.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/objects/apply.h"
+#include "src/cli/output/line_diff.h"
 
 /* Exit codes, as in diff(1). */
 #define DIFFERS 1

@@ -6,9 +6,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/yaml_writer.h"
-#include "output/output.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 #define FILE_BYTES_MAX ((size_t)8 << 20)
 

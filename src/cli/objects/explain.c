@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "client/resource.h"
-#include "explain_custom.h"
 #include "model/kind.h"
-#include "output/output.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/objects/explain_custom.h"
+#include "src/cli/output/output.h"
 
 #define DEPTH_MAX 20 /* Limits --recursive, because schemas can be cyclic. */
 

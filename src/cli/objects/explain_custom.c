@@ -1,11 +1,11 @@
-#include "explain_custom.h"
+#include "src/cli/objects/explain_custom.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Returns the schema of the items or values of a list or map, at any depth. */
 static json_t *element_of(json_t *schema, struct buf *type)

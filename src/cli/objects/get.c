@@ -3,10 +3,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/columns.h"
-#include "output/format.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/columns.h"
+#include "src/cli/output/format.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

@@ -1,9 +1,9 @@
 /* shoal admin history: lists the stored versions of an object. */
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

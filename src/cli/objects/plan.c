@@ -1,11 +1,11 @@
 /* Previews the effect of `apply` on pods. */
 #include <string.h>
 
-#include "apply.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/objects/apply.h"
 
 /* Prints one line per action, such as "2 pods are replaced on m1 m3". */
 static void show_action(const struct cli *cli, const json_t *pods, const char *action,

@@ -1,13 +1,13 @@
 /* `shoal apply --prune`: deletes objects that are no longer in the manifests. */
-#include "prune.h"
+#include "src/cli/objects/prune.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "client/catalog.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "src/cli/client/catalog.h"
+#include "src/cli/client/resource.h"
 
 static bool is_named(const struct manifests *manifests, const struct model_kind_info *kind,
                      const json_t *object)

@@ -1,8 +1,8 @@
 #ifndef SHOAL_CLI_OBJECTS_PRUNE_H
 #define SHOAL_CLI_OBJECTS_PRUNE_H
 
-#include "client/client.h"
-#include "client/manifests.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/manifests.h"
 
 struct prune {
     struct cli *cli;

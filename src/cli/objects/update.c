@@ -5,9 +5,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/patch.h"
 
 static int report_error(struct cli *cli, const struct cli_arguments *arguments,
                         const struct error *error)

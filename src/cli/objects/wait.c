@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
 #include "model/units/timestamp.h"
+#include "src/cli/client/resource.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "30s"

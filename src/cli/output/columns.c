@@ -1,14 +1,14 @@
-#include "columns.h"
+#include "src/cli/output/columns.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
 #include "model/table/column.h"
+#include "src/cli/client/resource.h"
 
 /* Copies the next key of a list such as "app,tier" and returns the rest, or NULL at the end. */
 static const char *next_key(const char *keys, char key[static 320])

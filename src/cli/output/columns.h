@@ -6,7 +6,7 @@
 
 #include "base/time.h"
 #include "model/kind.h"
-#include "table.h"
+#include "src/cli/output/table.h"
 
 #define COLUMNS_CELLS "shoal"
 

@@ -1,4 +1,4 @@
-#include "format.h"
+#include "src/cli/output/format.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #define SHOAL_CLI_OUTPUT_FORMAT_H
 
 #include "model/encoding/jsonpath.h"
-#include "table.h"
+#include "src/cli/output/table.h"
 
 struct format_column {
     char *title;

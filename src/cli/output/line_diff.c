@@ -1,4 +1,4 @@
-#include "line_diff.h"
+#include "src/cli/output/line_diff.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "output.h"
+#include "src/cli/output/output.h"
 
 /* Prints the hunks with three lines of context under `--- BEFORE` and `+++ AFTER` headings. Returns
  * false and prints nothing if the inputs are equal. The cost is quadratic in the size of the

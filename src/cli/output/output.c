@@ -1,4 +1,4 @@
-#include "output.h"
+#include "src/cli/output/output.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -4,8 +4,8 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
 #include "model/table/tone.h"
+#include "src/cli/cli_internal.h"
 
 /* Returns the escape sequence for a tone (TONE_NONE resets it), or "" if color is off. */
 const char *output_tone(const struct cli *cli, enum tone tone);

@@ -1,4 +1,4 @@
-#include "table.h"
+#include "src/cli/output/table.h"
 
 #include <ctype.h>
 #include <stdarg.h>

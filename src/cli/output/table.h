@@ -3,7 +3,7 @@
 #ifndef SHOAL_CLI_OUTPUT_TABLE_H
 #define SHOAL_CLI_OUTPUT_TABLE_H
 
-#include "output.h"
+#include "src/cli/output/output.h"
 
 #define TABLE_COLUMNS_MAX 32
 

@@ -1,5 +1,5 @@
 /* shoal attach: connects to the standard streams of a container's main process. */
-#include "session.h"
+#include "src/cli/pods/session.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

@@ -8,10 +8,10 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "os/platform.h"
 #include "os/thread.h"
-#include "session.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/pods/session.h"
 #include "tar/tarball.h"
 
 static const struct cli_option options[] = {

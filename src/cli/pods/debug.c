@@ -2,11 +2,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
-#include "pod_select.h"
-#include "session.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/pods/pod_select.h"
+#include "src/cli/pods/session.h"
 
 #define POLL_MS 100
 

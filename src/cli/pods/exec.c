@@ -1,5 +1,5 @@
 /* shoal exec: runs a command in a running container. */
-#include "session.h"
+#include "src/cli/pods/session.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

@@ -1,4 +1,4 @@
-#include "log_merge.h"
+#include "src/cli/pods/log_merge.h"
 
 #include <string.h>
 
@@ -7,9 +7,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "http1/response.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
 
 /* Length of "2026-07-25T10:11:12.123456789Z" (node/runtime/logs/cri_format.h). */
 #define STAMP_CHARS 30

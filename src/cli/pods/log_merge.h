@@ -3,9 +3,9 @@
 #ifndef SHOAL_CLI_PODS_LOG_MERGE_H
 #define SHOAL_CLI_PODS_LOG_MERGE_H
 
-#include "cli_internal.h"
-#include "client/client.h"
-#include "logs_selection.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+#include "src/cli/pods/logs_selection.h"
 
 struct log_merge_options {
     const char *namespace_name;

@@ -2,13 +2,13 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/client.h"
-#include "client/resource.h"
-#include "log_merge.h"
-#include "logs_selection.h"
 #include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/pods/log_merge.h"
+#include "src/cli/pods/logs_selection.h"
 
 #define LINES_MAX          1000000000L
 #define TAIL_WITH_SELECTOR 10 /* kubectl's default with a selector. */

@@ -5,9 +5,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "logs_selection.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/pods/logs_selection.h"
 
 struct history {
     struct client *client;

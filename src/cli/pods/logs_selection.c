@@ -1,13 +1,13 @@
-#include "logs_selection.h"
+#include "src/cli/pods/logs_selection.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "pod_select.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/pods/pod_select.h"
 
 int logs_selection_parse(struct logs_selection *selection, const char *typed, struct error *error)
 {

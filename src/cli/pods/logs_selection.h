@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "arguments.h"
-#include "client/client.h"
 #include "model/kind.h"
+#include "src/cli/arguments.h"
+#include "src/cli/client/client.h"
 
 /* The log of one container. All strings are owned. */
 struct logs_item {

@@ -1,14 +1,14 @@
-#include "own_pod.h"
+#include "src/cli/pods/own_pod.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
-#include "output/output.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 #define POLL_MS 50
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_PODS_OWN_POD_H
 #define SHOAL_CLI_PODS_OWN_POD_H
 
-#include "cli_internal.h"
-#include "client/client.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 struct own_pod {
     struct cli *cli;

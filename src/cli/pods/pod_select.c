@@ -1,14 +1,14 @@
-#include "pod_select.h"
+#include "src/cli/pods/pod_select.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "cli_internal.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
 
 bool pod_select_supports(const struct model_kind_info *kind)
 {

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_PODS_POD_SELECT_H
 #define SHOAL_CLI_PODS_POD_SELECT_H
 
-#include "client/client.h"
 #include "model/kind.h"
+#include "src/cli/client/client.h"
 
 struct cli;
 

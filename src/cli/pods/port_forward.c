@@ -9,11 +9,11 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "client/client.h"
-#include "client/resource.h"
 #include "http1/response.h"
-#include "pod_select.h"
-#include "service_port.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/pods/pod_select.h"
+#include "src/cli/pods/service_port.h"
 #include "websocket/websocket.h"
 
 #define PORTS_MAX  32

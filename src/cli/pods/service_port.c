@@ -1,4 +1,4 @@
-#include "service_port.h"
+#include "src/cli/pods/service_port.h"
 
 #include <string.h>
 

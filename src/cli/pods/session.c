@@ -12,10 +12,10 @@
 #include "base/assert.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "pod_select.h"
-#include "session.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/pods/pod_select.h"
+#include "src/cli/pods/session.h"
 #include "websocket/websocket.h"
 
 #define READ_BYTES       ((size_t)16 << 10)

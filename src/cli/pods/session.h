@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_PODS_SESSION_H
 #define SHOAL_CLI_PODS_SESSION_H
 
-#include "cli_internal.h"
-#include "client/client.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 /* Exit code for a command that was found but could not be run, as in a shell. */
 #define SESSION_NOT_RUN 126

@@ -7,8 +7,8 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
-#include "objects/convert.h"
-#include "origin.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/project/origin.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,

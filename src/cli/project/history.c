@@ -1,4 +1,4 @@
-#include "history.h"
+#include "src/cli/project/history.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,10 +7,10 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
 #include "model/object/revision.h"
+#include "src/cli/client/patch.h"
 
 /* ---- Reading */
 

@@ -5,7 +5,7 @@
 #define SHOAL_CLI_PROJECT_HISTORY_H
 
 #include "model/pod/compose_settings.h"
-#include "project.h"
+#include "src/cli/project/project.h"
 
 #define HISTORY_LABEL_REVISION    MODEL_LABEL_COMPOSE_REVISION
 #define HISTORY_ANNOTATION_RESULT "shoal.dev/compose-result"

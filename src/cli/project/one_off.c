@@ -1,4 +1,4 @@
-#include "one_off.h"
+#include "src/cli/project/one_off.h"
 
 #include <string.h>
 
@@ -8,8 +8,8 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
-#include "objects/convert.h"
-#include "up.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/project/up.h"
 
 /* ---- The model */
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* Starts the dependencies of the service that the first operand names, and creates what its pod
  * needs. Returns a new manifest for a pod that runs the other operands, or NULL after printing the

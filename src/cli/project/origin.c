@@ -1,12 +1,12 @@
-#include "origin.h"
+#include "src/cli/project/origin.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "compose/groups.h"
-#include "output/output.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/output/output.h"
 
 #define ANNOTATION_DIRECTORY "compose.shoal.dev/directory"
 

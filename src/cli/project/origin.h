@@ -4,7 +4,7 @@
 #ifndef SHOAL_CLI_PROJECT_ORIGIN_H
 #define SHOAL_CLI_PROJECT_ORIGIN_H
 
-#include "project.h"
+#include "src/cli/project/project.h"
 
 /* Fails with ERROR_CONFLICT if the cluster has a workload that the files lack and that came from
  * another directory, or if --volumes would delete the data of such a directory's project. Any value

@@ -1,4 +1,4 @@
-#include "project.h"
+#include "src/cli/project/project.h"
 
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Most waits are shorter than this, and need no explanation. */
 #define WAIT_FIRST_MESSAGE_MS 3000

@@ -3,8 +3,8 @@
 #ifndef SHOAL_CLI_PROJECT_H
 #define SHOAL_CLI_PROJECT_H
 
-#include "client/resource.h"
 #include "compose/project.h"
+#include "src/cli/client/resource.h"
 
 #define PROJECT_POLL_MS 250
 

@@ -3,13 +3,13 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "history.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
-#include "objects/convert.h"
-#include "output/table.h"
-#include "up.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/output/table.h"
+#include "src/cli/project/history.h"
+#include "src/cli/project/up.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,

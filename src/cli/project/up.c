@@ -1,13 +1,13 @@
 /* shoal up: builds, applies and prunes a Compose project, and waits until it is ready. */
-#include "up.h"
+#include "src/cli/project/up.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "objects/convert.h"
-#include "origin.h"
-#include "output/output.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/origin.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,

@@ -3,7 +3,7 @@
 #ifndef SHOAL_CLI_PROJECT_UP_H
 #define SHOAL_CLI_PROJECT_UP_H
 
-#include "project.h"
+#include "src/cli/project/project.h"
 
 #define UP_MANAGER              "shoal"
 #define UP_ANNOTATION_RESTARTED "kubectl.kubernetes.io/restartedAt"

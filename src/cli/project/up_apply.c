@@ -3,13 +3,13 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
-#include "objects/apply.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/objects/apply.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
 
 /* Each step relies on the ones before it, so no write may be accepted without its coordinator. */
 #define QUERY        "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"

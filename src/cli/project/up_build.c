@@ -8,12 +8,12 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "compose/groups.h"
-#include "images/images_build.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/platform.h"
-#include "up.h"
+#include "src/cli/images/images_build.h"
+#include "src/cli/project/up.h"
 
 #define CLUSTER_IMAGE_FORMAT "compose.shoal.dev/%s/%s:built" /* The namespace and the workload. */
 

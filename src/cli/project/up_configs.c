@@ -8,11 +8,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "compose/groups.h"
-#include "history.h"
 #include "model/encoding/json_field.h"
-#include "up.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/project/history.h"
+#include "src/cli/project/up.h"
 
 /* The suffix of a name is random, because a hash would let users who cannot read a Secret guess its
  * values. It has no vowels, so that it forms no words. */

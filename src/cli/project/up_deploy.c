@@ -6,10 +6,10 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "history.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/history.h"
+#include "src/cli/project/up.h"
 
 void up_add_services(struct up *up, enum up_stage stage)
 {

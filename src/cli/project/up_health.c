@@ -7,9 +7,9 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
-#include "output/output.h"
-#include "up.h"
-#include "workloads/rollout.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
+#include "src/cli/workloads/rollout.h"
 
 /* A container without a health check is ready as soon as it runs, even if it is about to exit. */
 #define SETTLE_MS ((uint64_t)COMPOSE_SETTLE_S * 1000)

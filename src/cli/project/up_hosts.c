@@ -1,4 +1,4 @@
-#include "up_hosts.h"
+#include "src/cli/project/up_hosts.h"
 
 #include <string.h>
 
@@ -6,12 +6,12 @@
 #include "base/json_list.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "compose/groups.h"
-#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
-#include "output/output.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/confirm.h"
+#include "src/cli/output/output.h"
 
 struct up_service *up_group_service(const struct up *up, const json_t *index)
 {

@@ -5,7 +5,7 @@
 #define SHOAL_CLI_PROJECT_UP_HOSTS_H
 
 #include "model/object/first_name.h"
-#include "up.h"
+#include "src/cli/project/up.h"
 
 #define UP_LABEL_HOSTNAME "kubernetes.io/hostname"
 

@@ -5,11 +5,11 @@
 #include "base/json_list.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "confirm.h"
-#include "images/images.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/confirm.h"
+#include "src/cli/images/images.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
 
 #define IMAGE_VOLUMES_MAX 32
 

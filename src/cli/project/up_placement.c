@@ -7,12 +7,12 @@
 #include "base/json_list.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "images/images.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 #include "model/object/volume_group.h"
-#include "up_hosts.h"
-#include "volumes/volume_move.h"
+#include "src/cli/images/images.h"
+#include "src/cli/project/up_hosts.h"
+#include "src/cli/volumes/volume_move.h"
 
 struct placing {
     const struct up *up;

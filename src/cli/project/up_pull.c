@@ -5,11 +5,11 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "images/images.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/images/images.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
 
 static json_t *container_of(const json_t *workload)
 {

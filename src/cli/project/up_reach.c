@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/local_ports.h"
-#include "up_reach.h"
+#include "src/cli/project/up_reach.h"
 
 #define PROBE_TIMEOUT_MS 3000
 

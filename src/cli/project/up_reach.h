@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_PROJECT_UP_REACH_H
 #define SHOAL_CLI_PROJECT_UP_REACH_H
 
-#include "project.h"
+#include "src/cli/project/project.h"
 
 /* What the checks read. All are arrays. */
 struct reach_view {

@@ -4,14 +4,14 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/object/implied.h"
 #include "model/object/revision.h"
-#include "output/output.h"
-#include "up.h"
-#include "workloads/rollout.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
+#include "src/cli/workloads/rollout.h"
 
 /* A short --timeout limits the wait for the new version, but must not cut this short. */
 #define TIMEOUT_MIN_MS 120000

@@ -1,8 +1,8 @@
 /* Applies the services in the order of `depends_on`, and waits for them. */
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
 
 /* Pods retry forever, and a service often fails until another one has initialized. So `up` gives up
  * only if every unfinished service has had a problem for this long. */

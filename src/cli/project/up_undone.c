@@ -4,10 +4,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
-#include "up.h"
-#include "workloads/rollout.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/project/up.h"
+#include "src/cli/workloads/rollout.h"
 
 static bool is_entry_of(const json_t *entry, const char *operation)
 {

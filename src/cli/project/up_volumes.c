@@ -6,13 +6,13 @@
 #include "base/status/kept_files.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "images/upload.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "model/units/quantity.h"
-#include "output/output.h"
-#include "up.h"
+#include "src/cli/images/upload.h"
+#include "src/cli/output/output.h"
+#include "src/cli/project/up.h"
 
 static const json_t *mounts_of(const json_t *workload)
 {

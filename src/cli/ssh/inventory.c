@@ -5,12 +5,12 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/client.h"
-#include "client/kubeconfig_file.h"
-#include "cluster/kubeconfig.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
-#include "remote.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/kubeconfig_file.h"
+#include "src/cli/cluster/kubeconfig.h"
+#include "src/cli/output/output.h"
+#include "src/cli/ssh/remote.h"
 
 static const char *choose_context(const json_t *config, const struct cli_arguments *arguments,
                                   struct buf *name)

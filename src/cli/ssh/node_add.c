@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
-#include "output/output.h"
-#include "remote.h"
+#include "src/cli/output/output.h"
+#include "src/cli/ssh/remote.h"
 
 #define ADD_FLAGS_FILE "/etc/shoal/agent.conf"
 #define ADD_TOKEN_FILE "/etc/shoal/token"

@@ -9,8 +9,8 @@
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "os/clock.h"
-#include "output/output.h"
-#include "remote.h"
+#include "src/cli/output/output.h"
+#include "src/cli/ssh/remote.h"
 
 #define UPGRADE_TIMEOUT_TEXT "5m"
 #define UPGRADE_PREVIOUS     "/usr/local/bin/shoal.previous"

@@ -1,4 +1,4 @@
-#include "remote.h"
+#include "src/cli/ssh/remote.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Leaves room for a build with debug information. */
 #define REMOTE_BINARY_BYTES_MAX ((size_t)512 << 20)

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "ssh.h"
+#include "src/cli/ssh/ssh.h"
 
 /* Where the binary is copied before it installs itself. /tmp may be mounted with noexec. */
 #define REMOTE_UPLOAD "/usr/local/bin/shoal.upload"

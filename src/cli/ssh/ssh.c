@@ -1,4 +1,4 @@
-#include "ssh.h"
+#include "src/cli/ssh/ssh.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -8,13 +8,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "arguments.h"
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
-#include "output/output.h"
+#include "src/cli/arguments.h"
+#include "src/cli/output/output.h"
 
 #define SSH_FAILED 255 /* The exit status of ssh itself; see ssh(1). */
 /* The largest output is the member list of a large cluster. */

@@ -4,7 +4,7 @@
 #define SHOAL_CLI_SSH_SSH_H
 
 #include "base/buf.h"
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* clang-format off */
 #define SSH_OPTION \

@@ -3,11 +3,11 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "client/client.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20)
 

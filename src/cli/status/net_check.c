@@ -3,10 +3,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/client.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 struct summary {
     struct table table; /* One row per failure. */

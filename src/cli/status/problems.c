@@ -1,11 +1,11 @@
-#include "problems.h"
+#include "src/cli/status/problems.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Subjects listed per line; the rest are counted. */
 #define SUBJECTS_SHOWN_MAX 3

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 #include "base/buf.h"
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 #define PROBLEMS_MAX 20 /* Maximum problems listed. Any others are only counted. */
 

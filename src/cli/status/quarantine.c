@@ -1,11 +1,11 @@
 /* shoal admin quarantine list and release: manage objects that crashed an agent. */
-#include "quarantine.h"
+#include "src/cli/status/quarantine.h"
 
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 #define PATH "/shoal/v1/quarantines"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_STATUS_QUARANTINE_H
 #define SHOAL_CLI_STATUS_QUARANTINE_H
 
-#include "client/client.h"
+#include "src/cli/client/client.h"
 
 /* Gets a new reference to the array of quarantine records. Fails like client_get(). */
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error);

@@ -1,11 +1,11 @@
-#include "queue.h"
+#include "src/cli/status/queue.h"
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/output/table.h"
 
 static void print_reservation(struct cli *cli, const json_t *reservation)
 {

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "output/output.h"
+#include "src/cli/output/output.h"
 
 /* Prints the first entries and the reservations. */
 void queue_show(struct cli *cli, const json_t *queue);

@@ -1,12 +1,12 @@
 /* shoal admin set-aside list, restore and discard: manage objects deleted while a node was offline.
  */
 #include "base/json_foreach.h"
-#include "cli_internal.h"
-#include "client/client.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
 
 #define PATH "/shoal/v1/set-aside"
 

@@ -1,5 +1,5 @@
 /* shoal status: a one-screen summary of the cluster as one agent sees it. */
-#include "status.h"
+#include "src/cli/status/status.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,15 +9,15 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/node_health.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
-#include "queue.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/queue.h"
 
 /* Allocation at or above this percentage is highlighted. */
 #define FULL_PERCENT 90

@@ -5,9 +5,9 @@
 #include <jansson.h>
 
 #include "base/time.h"
-#include "client/client.h"
 #include "model/kind.h"
-#include "problems.h"
+#include "src/cli/client/client.h"
+#include "src/cli/status/problems.h"
 
 /* The kinds in `status.lists`. The long-running workloads come first, and the kinds that only the
  * JSON output includes come last. */

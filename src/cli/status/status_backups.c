@@ -1,9 +1,9 @@
 /* The age of off-site backups in `shoal status`. Their problems are those of nodes. */
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
-#include "status.h"
-#include "volumes/volume.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/status.h"
+#include "src/cli/volumes/volume.h"
 
 void status_show_backups(const struct status *status)
 {

@@ -6,8 +6,8 @@
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
-#include "status.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/status.h"
 
 unsigned long long status_count_gpus(json_t *resources)
 {

@@ -3,10 +3,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "quarantine.h"
-#include "status.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/status/quarantine.h"
+#include "src/cli/status/status.h"
 
 const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
     &model_kind_deployment,

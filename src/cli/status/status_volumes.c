@@ -1,9 +1,9 @@
 /* The replicas of volumes in `shoal status`. */
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
-#include "status.h"
-#include "volumes/volume.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/status.h"
+#include "src/cli/volumes/volume.h"
 
 void status_show_replicas(const struct status *status)
 {

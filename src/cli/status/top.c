@@ -6,14 +6,14 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/client.h"
-#include "client/past.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
-#include "top_history.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/past.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/top_history.h"
 
 /* How long nodes keep every sample of their running pods and of themselves. */
 #define SAMPLES_KEPT_MS 3600000

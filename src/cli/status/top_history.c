@@ -1,4 +1,4 @@
-#include "top_history.h"
+#include "src/cli/status/top_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
+#include "src/cli/output/table.h"
 
 #define BARS_MAX 40
 /* Values below this are printed in the smaller unit. */

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* Prints the minimum, mean, maximum and a sparkline for the "hour" field of a metrics.k8s.io
  * response (api/metrics/usage.c), or for the items of `past_get`. Returns the exit code. */

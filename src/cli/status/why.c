@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/table.h"
-#include "queue.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/status/queue.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

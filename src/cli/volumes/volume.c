@@ -4,13 +4,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "output/table.h"
-#include "volume.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/output/table.h"
+#include "src/cli/volumes/volume.h"
 
 /* The API responses that the listing is built from. */
 struct volumes {

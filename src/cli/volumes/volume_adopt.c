@@ -5,11 +5,11 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
-#include "volume.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/volumes/volume.h"
 
 /* Namespace of the temporary PVC. It must be a restricted one, because anyone who can create pods
  * in it could read the volume. */

@@ -3,12 +3,12 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/resource.h"
-#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/confirm.h"
 
 #define POLL_MS 500
 /* Enough for a lease to expire and for the replicas to be checked. */

@@ -1,18 +1,18 @@
 /* shoal volume move. The agents copy the data and rebind the PVC
  * (src/core/controllers/volumes/moves.c). This command stops the pods after the early copy, and
  * cancels a move that fails. */
-#include "volume_move.h"
+#include "src/cli/volumes/volume_move.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "5m"

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_VOLUMES_VOLUME_MOVE_H
 #define SHOAL_CLI_VOLUMES_VOLUME_MOVE_H
 
-#include "cli_internal.h"
-#include "client/client.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
 
 struct volume_mover {
     struct cli *cli;

@@ -1,10 +1,10 @@
 /* Checks whether a volume can move and chooses a target, without changing anything. */
 #include "base/json_foreach.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
-#include "volume.h"
-#include "volume_move.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/volumes/volume.h"
+#include "src/cli/volumes/volume_move.h"
 
 void volume_request_path(const struct volume_plan *plan, const char *action, const char *name,
                          struct buf *path)

@@ -3,7 +3,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
-#include "volume.h"
+#include "src/cli/volumes/volume.h"
 
 const json_t *volume_replicas(const json_t *claim)
 {

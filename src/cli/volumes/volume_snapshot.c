@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 #include "model/units/timestamp.h"
-#include "volume.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/volumes/volume.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "1h"

@@ -3,13 +3,13 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "cli_internal.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "output/table.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/output/table.h"
 
 static void put_bytes(struct table *table, const json_t *item, const char *field)
 {

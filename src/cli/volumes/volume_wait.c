@@ -4,10 +4,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
-#include "volume.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/volumes/volume.h"
 
 #define POLL_MS 250
 /* How long to wait for the volume's node to see the PersistentVolume of a new PVC. */

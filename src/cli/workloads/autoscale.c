@@ -1,6 +1,6 @@
 /* shoal autoscale: creates a HorizontalPodAutoscaler. */
-#include "client/client.h"
-#include "client/resource.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

@@ -1,13 +1,13 @@
 /* shoal pipeline run: creates a PipelineRun. */
-#include "pipeline.h"
+#include "src/cli/workloads/pipeline.h"
 
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
+#include "src/cli/client/resource.h"
 
 #define POLL_MS 250
 

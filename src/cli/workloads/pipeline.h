@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* Prints the status, duration and outputs of each step of a PipelineRun. `indent` may be NULL. */
 void pipeline_print_steps(const struct cli *cli, const json_t *run, const char *indent);

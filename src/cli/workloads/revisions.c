@@ -6,15 +6,15 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "client/patch.h"
-#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
 #include "model/object/implied.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
-#include "output/table.h"
-#include "rollout.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/table.h"
+#include "src/cli/workloads/rollout.h"
 
 /* A controller records a revision after the write of its template, possibly on another node. */
 #define RECORDING_WAIT_MS 6000

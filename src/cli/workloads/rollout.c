@@ -3,10 +3,10 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "rollout.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/workloads/rollout.h"
 
 #define POLL_MS 250
 

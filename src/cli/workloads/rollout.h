@@ -2,8 +2,8 @@
 #ifndef SHOAL_CLI_WORKLOADS_ROLLOUT_H
 #define SHOAL_CLI_WORKLOADS_ROLLOUT_H
 
-#include "client/client.h"
-#include "client/resource.h"
+#include "src/cli/client/client.h"
+#include "src/cli/client/resource.h"
 
 /* The field manager of `rollout undo`. */
 #define ROLLOUT_UNDO_MANAGER "shoal-undo"

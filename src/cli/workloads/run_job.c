@@ -1,4 +1,4 @@
-#include "run_job.h"
+#include "src/cli/workloads/run_job.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -13,15 +13,15 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "client/resource.h"
-#include "images/upload.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "os/file.h"
-#include "output/output.h"
-#include "pods/log_merge.h"
-#include "pods/own_pod.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/images/upload.h"
+#include "src/cli/output/output.h"
+#include "src/cli/pods/log_merge.h"
+#include "src/cli/pods/own_pod.h"
 
 #define JOB_POLL_MS   250
 #define JOB_NODES_MAX 64    /* Each needs a connection for its log. */

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "cli_internal.h"
+#include "src/cli/cli_internal.h"
 
 /* Exit code for a container that could not be run, as in `docker run`. */
 #define RUN_CODE_NOT_RUN     125

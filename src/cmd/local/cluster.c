@@ -9,9 +9,6 @@
 
 #include "agent/docker_rules.h"
 #include "base/text.h"
-#include "cmd_internal.h"
-#include "firewalls.h"
-#include "local.h"
 #include "model/encoding/json_field.h"
 #include "model/object/local_ports.h"
 #include "network/local_network.h"
@@ -20,6 +17,9 @@
 #include "os/file.h"
 #include "os/program.h"
 #include "runtime/nested.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/firewalls.h"
+#include "src/cmd/local/local.h"
 
 /* For an agent to start or stop. It allows for a virtual machine that is emulated. */
 #define WAIT_MS_MAX    120000

@@ -12,10 +12,10 @@
 
 #include "agent/agent.h"
 #include "base/text.h"
-#include "cmd_internal.h"
-#include "installation.h"
-#include "local.h"
 #include "os/file.h"
+#include "src/cmd/cmd_internal.h"
+#include "src/cmd/installation.h"
+#include "src/cmd/local/local.h"
 
 #define NODES_DEFAULT 3
 

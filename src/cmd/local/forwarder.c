@@ -11,11 +11,11 @@
 
 #include "agent/agent.h"
 #include "dns/config.h"
-#include "local.h"
 #include "network/local_network.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
 #include "runtime/nested.h"
+#include "src/cmd/local/local.h"
 
 #define FORWARDER_ID     64206 /* The user and group. The proxies and workers have the next three. */
 #define CHILDREN_MAX     1024  /* Further clients wait in the listen queue. */

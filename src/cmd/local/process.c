@@ -9,9 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "local.h"
 #include "os/file.h"
 #include "runtime/nested.h"
+#include "src/cmd/local/local.h"
 
 #define LOCK_FORMAT LOCAL_RUN_DIR "/%s.lock"
 

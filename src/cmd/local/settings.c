@@ -5,9 +5,9 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "installation.h"
-#include "local.h"
 #include "os/file.h"
+#include "src/cmd/installation.h"
+#include "src/cmd/local/local.h"
 
 #define SETTINGS_FORMAT    "{s:i, s:I, s:[iii], s:I, s:I, s:s}"
 #define SETTINGS_BYTES_MAX (4 * PATH_MAX)

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "local.h"
 #include "os/program.h"
+#include "src/cmd/local/local.h"
 
 #define PASSWD_HOME_FIELD 5
 

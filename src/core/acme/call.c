@@ -10,9 +10,9 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "records.h"
-#include "schedule.h"
-#include "session.h"
+#include "src/core/acme/records.h"
+#include "src/core/acme/schedule.h"
+#include "src/core/acme/session.h"
 
 /* Time for every ingress proxy to learn a challenge, after its node has. */
 #define PUBLISH_MS (2 * SECOND_MS)

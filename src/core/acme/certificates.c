@@ -1,5 +1,5 @@
 /* Keeps an entry for each TLS Secret of each Ingress, and decides when to plan for it. */
-#include "certificates.h"
+#include "src/core/acme/certificates.h"
 
 #include <stdio.h>
 #include <string.h>

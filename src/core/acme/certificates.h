@@ -3,7 +3,7 @@
 #define SHOAL_ACME_CERTIFICATES_H
 
 #include "base/tree.h"
-#include "plan.h"
+#include "src/core/acme/plan.h"
 
 /* One TLS Secret of one Ingress. */
 struct certificate {

@@ -1,4 +1,4 @@
-#include "demand.h"
+#include "src/core/acme/demand.h"
 
 #include <string.h>
 
@@ -8,8 +8,8 @@
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/object/owner.h"
-#include "records.h"
 #include "service/ingress.h"
+#include "src/core/acme/records.h"
 #include "store/quarantine.h"
 
 #define DEFAULT_ISSUER "default"

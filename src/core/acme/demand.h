@@ -3,7 +3,7 @@
 #define SHOAL_ACME_DEMAND_H
 
 #include "model/object/acme.h"
-#include "order.h"
+#include "src/core/acme/order.h"
 
 struct demand {
     bool is_served;     /* Shoal serves the Ingress, and it names the Secret. */

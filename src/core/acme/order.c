@@ -1,4 +1,4 @@
-#include "order.h"
+#include "src/core/acme/order.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,8 +13,8 @@
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "model/validation/name.h"
-#include "schedule.h"
 #include "service/ingress.h"
+#include "src/core/acme/schedule.h"
 
 /* ---- Values */
 

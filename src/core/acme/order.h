@@ -3,7 +3,7 @@
 #define SHOAL_ACME_ORDER_H
 
 #include "model/kube/shoal.h"
-#include "plan.h"
+#include "src/core/acme/plan.h"
 
 #define ORDER_PENDING "Pending" /* The CA may have an order. */
 #define ORDER_ISSUED  "Issued"  /* The certificate is not in the Secret yet. */

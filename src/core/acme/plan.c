@@ -1,4 +1,4 @@
-#include "plan.h"
+#include "src/core/acme/plan.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,8 +10,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
-#include "planner.h"
-#include "records.h"
+#include "src/core/acme/planner.h"
+#include "src/core/acme/records.h"
 #include "store/quarantine.h"
 
 /* The longest wait, which bounds the effect of a clock change. */

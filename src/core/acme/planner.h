@@ -2,8 +2,8 @@
 #ifndef SHOAL_ACME_PLANNER_H
 #define SHOAL_ACME_PLANNER_H
 
-#include "demand.h"
-#include "schedule.h"
+#include "src/core/acme/demand.h"
+#include "src/core/acme/schedule.h"
 
 struct stored {
     char key[MODEL_KEY_TEXT_BYTES_MAX];

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "model/units/timestamp.h"
-#include "planner.h"
+#include "src/core/acme/planner.h"
 
 /* The time that the node which records an order has to place it, before another node may. */
 #define PLACE_MS (5 * SECOND_MS)

@@ -1,4 +1,4 @@
-#include "records.h"
+#include "src/core/acme/records.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_ACME_RECORDS_H
 #define SHOAL_ACME_RECORDS_H
 
-#include "order.h"
+#include "src/core/acme/order.h"
 
 #define RECORD_WANTED    "Wanted"
 #define RECORD_PUBLISHED "Published"

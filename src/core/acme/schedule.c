@@ -1,4 +1,4 @@
-#include "schedule.h"
+#include "src/core/acme/schedule.h"
 
 #include <stdio.h>
 #include <stdlib.h>

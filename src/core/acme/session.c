@@ -1,4 +1,4 @@
-#include "session.h"
+#include "src/core/acme/session.h"
 
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "schedule.h"
+#include "src/core/acme/schedule.h"
 
 #define PROBLEM_PREFIX "urn:ietf:params:acme:error:"
 /* A CA may reject any nonce, and sends a new one with the error (RFC 8555 6.5). */

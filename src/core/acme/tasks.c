@@ -1,8 +1,8 @@
 /* Plans the step of one certificate, reports its problems, and carries the step out. */
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "certificates.h"
-#include "order.h"
+#include "src/core/acme/certificates.h"
+#include "src/core/acme/order.h"
 
 /* The limit for one call, which has up to three requests for each of 100 names. It stops a CA that
  * sends just often enough to avoid the idle timeout. */

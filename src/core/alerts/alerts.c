@@ -2,12 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "src/core/alerts/alerts_internal.h"
 #include "store/count.h"
 
 #define TICK_MS 1000

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -13,6 +12,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
+#include "src/core/alerts/alerts_internal.h"
 
 #define ID_DIGITS 16
 

@@ -1,12 +1,12 @@
 /* The bodies of requests to receivers (docs/how-to/alerts.md). */
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
+#include "src/core/alerts/alerts_internal.h"
 
 /* After this time, Alertmanager ends the test alert. */
 #define TEST_LIFETIME_MS 300000

@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "src/core/alerts/alerts_internal.h"
 
 #define NAMESPACE_ALERTS_MAX 5
 #define REASON_ALERTS_MAX    20

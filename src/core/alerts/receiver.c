@@ -1,9 +1,9 @@
 /* Reads the stored receivers. */
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/array.h"
 #include "base/text.h"
+#include "src/core/alerts/alerts_internal.h"
 
 bool alerts_format_find(const char *name, enum alerts_format *ret_format)
 {

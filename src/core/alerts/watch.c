@@ -2,10 +2,10 @@
  * than its hold time keeps its age, because a container in a crash loop runs now and then. */
 #include <string.h>
 
-#include "alerts_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "src/core/alerts/alerts_internal.h"
 
 #define TEXT_BYTES_MAX 512
 /* How many problems that have disappeared are remembered for each namespace. */

@@ -2,24 +2,24 @@
 
 #include <stdio.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "claims/constraints.h"
-#include "lifecycle/lease_stops.h"
-#include "lifecycle/lifecycle.h"
-#include "reconcile/reconcile.h"
-#include "scheduling/scheduling.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "templates/retention.h"
-#include "volumes/csi.h"
-#include "volumes/replication.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/lifecycle/lease_stops.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
  * quarantine. */

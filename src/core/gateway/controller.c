@@ -19,7 +19,7 @@
 #include "model/validation/canonical.h"
 #include "service/floating.h"
 #include "service/ingress.h"
-#include "status.h"
+#include "src/core/gateway/status.h"
 #include "store/hlc.h"
 #include "store/objects.h"
 #include "store/quarantine.h"

@@ -1,4 +1,4 @@
-#include "status.h"
+#include "src/core/gateway/status.h"
 
 #include <string.h>
 

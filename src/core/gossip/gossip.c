@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "queue.h"
+#include "src/core/gossip/queue.h"
 
 #define UPDATES_MAX_DEFAULT  8192u
 #define BYTES_MAX_DEFAULT    ((size_t)16 << 20)

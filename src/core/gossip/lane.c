@@ -1,7 +1,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "queue.h"
+#include "src/core/gossip/queue.h"
 
 #include <string.h>
 

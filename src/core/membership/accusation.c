@@ -1,7 +1,7 @@
 /* Handles and encodes accusations (proto/gossip.md 4.4, 4.5). An accusation has no effect on a
  * newer generation or incarnation. */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* Returns true if the accuser is another live member. The message's sender always counts as
  * live. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #define RETRY_MS        1000u
 #define RETRY_MAX_MS    5000u

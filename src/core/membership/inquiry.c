@@ -1,6 +1,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 static int inquiry_compare(const struct inquiry *a, const struct inquiry *b)
 {

@@ -2,7 +2,7 @@
  * likely partitioned than the only survivor. Borg limits rescheduling for the same reason. No
  * member becomes evictable for a while. Healing then resumes, because a real sole survivor must
  * take over. */
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #define MASS_LOSS_PERCENT 55u
 #define RECHECK_MS        100u

@@ -1,5 +1,5 @@
 #include "base/memory.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #include <stdio.h>
 #include <string.h>

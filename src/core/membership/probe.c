@@ -8,7 +8,7 @@
  * is unresponsive (receive.c). */
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #define SILENT_PROBES_COUNT 8
 /* With up to this many peers, the longest-silent peer is probed. This detects failures soonest in a

@@ -3,7 +3,7 @@
  * the time by which this process is late, and resumes shortly before the overdue timer. After a gap
  * of more than two periods, this node accuses nobody until one of its pings is acknowledged. */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
 {

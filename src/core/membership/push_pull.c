@@ -2,7 +2,7 @@
  * after a partition, and when two view hashes stay different. There is no periodic exchange: pings
  * and acks carry the hash, so a lost update is noticed within about two periods. */
 #include "base/backoff.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* Maximum size of an exchange, safely below the stream message limit. A larger list takes several
  * exchanges. */

@@ -1,6 +1,6 @@
 /* Handles incoming SWIM messages and liveness evidence (proto/gossip.md 4). */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* A member is unresponsive once this many pings, over this much time, have had no ack. */
 #define UNRESPONSIVE_PINGS 10u

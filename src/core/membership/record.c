@@ -1,4 +1,4 @@
-#include "record.h"
+#include "src/core/membership/record.h"
 
 #include "base/assert.h"
 

@@ -1,6 +1,6 @@
 /* Merges incoming member records (proto/gossip.md 3). */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #include <string.h>
 

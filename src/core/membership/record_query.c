@@ -1,6 +1,6 @@
 /* Requests a node's record if the node is unknown, or if an accusation cites a newer record
  * (proto/gossip.md 4.5). Unlike in memberlist, the accusation is kept until the record arrives. */
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #define QUERY_AGAIN_MS 500u
 #define QUERY_MAX      5u

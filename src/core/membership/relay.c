@@ -3,7 +3,7 @@
  * (Lifeguard 4.1). */
 #include <string.h>
 
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* A relay entry lasts this many ping timeouts, so that a late ack is still forwarded. */
 #define KEPT_TIMEOUTS 3u

@@ -1,4 +1,4 @@
-#include "roster.h"
+#include "src/core/membership/roster.h"
 
 #include "base/assert.h"
 #include "base/hash.h"

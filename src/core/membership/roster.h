@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "base/time.h"
 #include "membership/status.h"
-#include "record.h"
+#include "src/core/membership/record.h"
 
 #define SLOT_NONE UINT32_MAX
 

@@ -1,7 +1,7 @@
 /* Maintains this node's own record: refutation (SWIM 4.2), duplicate node keys, updates and leaving
  * (proto/gossip.md 3.4, 4.7, 4.9, 5.4, 5.7). */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #include <string.h>
 

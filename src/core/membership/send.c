@@ -1,6 +1,6 @@
 #include "base/assert.h"
 #include "effect/effects.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 const struct wire_member *self_value(struct member_table *table)
 {

@@ -6,7 +6,7 @@
  * which allows a short timeout. The pings carry the accusation, so the subject can refute it even
  * if it never hears from the accuser. */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* On average, at most this many members keep pinging a suspect. */
 #define PINGERS_MAX 32u

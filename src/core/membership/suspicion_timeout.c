@@ -1,5 +1,5 @@
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 /* log(1 + c) / log(1 + wanted) in 1/65536, for c = 0..wanted (Lifeguard 4.2). A table keeps traces
  * reproducible, because libm results can differ in the last bit between hosts. */

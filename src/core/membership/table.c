@@ -1,4 +1,4 @@
-#include "table.h"
+#include "src/core/membership/table.h"
 #include "base/assert.h"
 #include "base/memory.h"
 

@@ -6,7 +6,7 @@
 #include <bsd/sys/tree.h>
 
 #include "membership/member.h"
-#include "roster.h"
+#include "src/core/membership/roster.h"
 
 typedef uint64_t protocol_ms_t;
 #define PROTOCOL_MS_NEVER UINT64_MAX

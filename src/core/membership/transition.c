@@ -1,6 +1,6 @@
 /* Status transitions. Only this file changes a member's status and reports the change. */
 #include "base/assert.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 static void emit_changed(struct member_table *table, struct entry *entry,
                          enum member_status status_old, enum member_change change,

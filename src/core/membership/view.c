@@ -1,7 +1,7 @@
 /* Read-only queries of the member table, and its invariant check. */
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 static void fill_view(const struct member_table *table, uint32_t slot, struct member_view *ret)
 {

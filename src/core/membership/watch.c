@@ -2,7 +2,7 @@
  * process exits, its host closes the connection at once, well before a probe would notice. A
  * firewall or a restart can also break the connection, so a loss only triggers a verification. */
 #include "base/backoff.h"
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #define WATCH_AGAIN_MS     ((protocol_ms_t)5000)
 #define WATCH_AGAIN_MAX_MS ((protocol_ms_t)320000)

@@ -9,7 +9,7 @@
 #include "base/share.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
-#include "shortage.h"
+#include "src/core/placement/shortage.h"
 
 struct place_entry {
     RB_ENTRY(place_entry) link;

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/pod/qos.h"
-#include "shortage.h"
+#include "src/core/placement/shortage.h"
 
 #define TAINT_TEXT_BYTES_MAX 320
 

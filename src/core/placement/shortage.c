@@ -1,4 +1,4 @@
-#include "shortage.h"
+#include "src/core/placement/shortage.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * Section numbers refer to proto/registers.md. */
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
  * The floor then cannot overtake the proposer again before it retries. */

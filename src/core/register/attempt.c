@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 bool attempt_reads_first(const struct operation *operation)
 {

@@ -1,6 +1,6 @@
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* Each clock may drift by up to 1% from true time. Another 2 ms cover rounding to milliseconds. */
 #define DRIFT_DIVISOR 100

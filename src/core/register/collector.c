@@ -3,7 +3,7 @@
  * to all voters, which may then forget them. After a crash, the next pass finds any leftovers. */
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* The pause between passes grows with the number of records, to keep an idle voter's CPU usage
  * low. */

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 struct item {
     RB_ENTRY(item) link;

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/state_table.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* An attempt can start over at any time, but only promises lead to the accept phase (3.3). */
 #define NEXT_ATTEMPT                                                                               \

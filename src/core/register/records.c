@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* The floor is stored as the promised ballot of this pseudo-key. */
 static const char floor_key[] = "roster#floor";

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* Enough for the lists of one received page. */
 #define ARENA_BYTES_MAX ((size_t)1 << 20)

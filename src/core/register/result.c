@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 #define TEXT_BYTES 400
 

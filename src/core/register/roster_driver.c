@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/state_table.h"
-#include "register_internal.h"
+#include "src/core/register/register_internal.h"
 
 /* Keeps the ballots and fencing tokens of concurrent resets apart in most cases. */
 #define RESET_SPREAD_EPOCHS 1024

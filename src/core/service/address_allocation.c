@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 /* The lowest sixteenth of the range, up to this many addresses, is reserved for manual use and the
  * built-in Services (KEP-3070). */

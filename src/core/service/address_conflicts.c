@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 enum request_kind { REQUEST_ADDRESS, REQUEST_PORT };
 

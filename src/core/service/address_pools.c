@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/loops.h"
 #include "store/objects.h"
 #include "store/quarantine.h"

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/loops.h"
 
 /* Costs charged against SERVICES_NAMESPACE_BUDGET. An endpoint also costs one unit per port. */

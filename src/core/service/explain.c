@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "model/validation/suggest.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 /* Maximum names compared for a suggestion. Each costs an edit distance computation. */
 #define OFFERS_MAX 256

@@ -5,7 +5,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/objects.h"
 
 /* The comparisons for attaching the routes of one kind in one namespace, which take a few

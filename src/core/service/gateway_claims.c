@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "service/refresh.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 /* The labels in the hostnames of a namespace. Each costs a lookup after a change. The budget for
  * routes does not limit them, because they need not be served. */

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/address_pool.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/objects.h"
 
 /* The combinations of `from` and `to` in the ReferenceGrants of one namespace. */

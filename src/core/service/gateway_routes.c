@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 /* The hosts of routes in one certificate entry, which must fit in a frame of the proxy's table. */
 #define SHARED_HOSTS_MAX 4096

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 static int compare_ages(const struct ingress_record *a, const struct ingress_record *b)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
 {

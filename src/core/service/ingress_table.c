@@ -1,4 +1,4 @@
-#include "ingress_table.h"
+#include "src/core/service/ingress_table.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,8 +5,8 @@
 
 #include "base/arena.h"
 #include "base/time.h"
-#include "gateway_record.h"
 #include "service/ingress.h"
+#include "src/core/service/gateway_record.h"
 #include "store/objects.h"
 
 struct ingress_usage {

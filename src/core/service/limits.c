@@ -4,7 +4,7 @@
 
 #include "base/minmax.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port)
 {

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/pod/identity.h"
-#include "policy_check.h"
+#include "src/core/service/policy_check.h"
 #include "store/objects.h"
 
 /* Reads the labels and ports of the pods that the workload would start. */

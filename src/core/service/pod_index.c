@@ -1,4 +1,4 @@
-#include "pod_index.h"
+#include "src/core/service/pod_index.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SERVICE_POD_INDEX_H
 #define SHOAL_SERVICE_POD_INDEX_H
 
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 struct indexed_pod {
     uint32_t ip;

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/loops.h"
 
 uint64_t services_filter(const struct model_pair *pair)

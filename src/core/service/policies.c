@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 static size_t place_of(const struct services *services, const char *key, bool *ret_found)
 {

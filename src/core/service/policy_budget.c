@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "policy_compiler.h"
+#include "src/core/service/policy_compiler.h"
 
 /* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps
  * compilation on the event loop below 100 ms. The other limits keep loading the rules into the

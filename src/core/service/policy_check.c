@@ -1,4 +1,4 @@
-#include "policy_check.h"
+#include "src/core/service/policy_check.h"
 
 #include <string.h>
 

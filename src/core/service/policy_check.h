@@ -2,7 +2,7 @@
 #ifndef SHOAL_SERVICE_POLICY_CHECK_H
 #define SHOAL_SERVICE_POLICY_CHECK_H
 
-#include "pod_index.h"
+#include "src/core/service/pod_index.h"
 
 /* One end of the connection. */
 struct party {

@@ -1,5 +1,5 @@
 /* Compiles NetworkPolicies into grants. Every loop charges its work to the budget in advance. */
-#include "policy_compiler.h"
+#include "src/core/service/policy_compiler.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SERVICE_POLICY_COMPILER_H
 #define SHOAL_SERVICE_POLICY_COMPILER_H
 
-#include "pod_index.h"
+#include "src/core/service/pod_index.h"
 
 enum policy_resource {
     POLICY_STEPS,    /* CPU time, in steps of about one string comparison each. */

@@ -6,7 +6,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/patch/patch.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 #define PORT_KEY_BYTES 16
 

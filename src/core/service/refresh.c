@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 #include "store/loops.h"
 #include "store/quarantine.h"
 

@@ -4,7 +4,6 @@
 
 #include "base/arena.h"
 #include "base/time.h"
-#include "ingress_table.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/endpoints.h"
 #include "model/decode/network_policy.h"
@@ -12,6 +11,7 @@
 #include "service/floating.h"
 #include "service/port_requests.h"
 #include "service/refresh.h"
+#include "src/core/service/ingress_table.h"
 
 /* Maximum removed Services remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024

@@ -5,7 +5,7 @@
 #include "base/bisect.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "services_internal.h"
+#include "src/core/service/services_internal.h"
 
 struct services *services_new(struct number_range range)
 {

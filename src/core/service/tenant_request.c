@@ -3,7 +3,7 @@
 #include "base/big_endian.h"
 #include "base/integer.h"
 #include "model/decode/workload.h"
-#include "policy_check.h"
+#include "src/core/service/policy_check.h"
 
 #define LOCAL_ADDRESS "the address is loopback or link-local"
 

@@ -1,14 +1,14 @@
 /* Runs the controllers that keep state of their own (controllers/README.md, "The contract"). */
-#include "cluster_controllers.h"
+#include "src/core/step/cluster_controllers.h"
 #include "acme/controller.h"
 #include "alerts/controller.h"
 #include "base/array.h"
-#include "cluster/cluster.h"
-#include "controllers.h"
 #include "gateway/controller.h"
 #include "shoal/alerts.h"
 #include "shoal/certificates.h"
 #include "shoal/coordinator.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/controllers.h"
 
 void cluster_controllers_init(struct core *core)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_CLUSTER_CONTROLLERS_H
 #define SHOAL_STEP_CLUSTER_CONTROLLERS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 void cluster_controllers_init(struct core *core);
 void cluster_controllers_fini(struct core *core);

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_CONTROLLERS_H
 #define SHOAL_STEP_CONTROLLERS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* A disk that completes no write for this long counts as full or broken, and slots that wait for it
  * go to other nodes. A commit takes milliseconds, or a second under load. */

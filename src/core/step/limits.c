@@ -6,10 +6,10 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/quota_usage.h"
-#include "core_internal.h"
 #include "model/admission/quota.h"
 #include "service/limits.h"
 #include "shoal/quotas.h"
+#include "src/core/step/core_internal.h"
 
 void core_measure_limits(const struct core *core, struct limits *limits)
 {

@@ -1,4 +1,4 @@
-#include "local_pods.h"
+#include "src/core/step/local_pods.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -8,11 +8,11 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
-#include "controllers.h"
 #include "controllers/lease_stops.h"
-#include "records/pod_objects.h"
 #include "shoal/finished.h"
 #include "shoal/leases.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/records/pod_objects.h"
 
 /* Delay before restarting local pods that are no longer running. It lets peers report whether
  * another node has taken over their slots. */

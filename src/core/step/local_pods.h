@@ -3,7 +3,7 @@
 #ifndef SHOAL_STEP_LOCAL_PODS_H
 #define SHOAL_STEP_LOCAL_PODS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* The steps of a startup, in order. */
 int local_pods_restore(struct core *core, struct bytes payload, struct error *error);

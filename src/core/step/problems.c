@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "problems.h"
+#include "src/core/step/problems.h"
 
 static size_t find(const struct problems *problems, const char *reason)
 {

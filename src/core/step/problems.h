@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_PROBLEMS_H
 #define SHOAL_STEP_PROBLEMS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Sets a problem, or clears it if `message` is NULL or empty. Returns true if anything changed; the
  * change is published at the end of the step. */

@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "controllers.h"
 #include "controllers/finished.h"
 #include "controllers/gangs.h"
 #include "controllers/pod_use.h"
@@ -9,8 +8,6 @@
 #include "controllers/quota_usage.h"
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
-#include "members/members.h"
-#include "replication/replication.h"
 #include "shoal/autoscaling.h"
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
@@ -23,6 +20,9 @@
 #include "shoal/stranded_pods.h"
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 #include "store/deleted_version.h"
 #include "store/revision.h"
 

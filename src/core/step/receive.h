@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_RECEIVE_H
 #define SHOAL_STEP_RECEIVE_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 void receive_payload(struct core *core, const struct event *event);
 

@@ -2,7 +2,7 @@
  * effects, and costs nothing unless tracing is on. */
 #include <string.h>
 
-#include "trace.h"
+#include "src/core/step/trace.h"
 
 /* The number of gossip records of each kind in a packet. */
 struct updates {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_TRACE_H
 #define SHOAL_STEP_TRACE_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 void protocol_trace_event(struct core *core, const struct event *event);
 /* Traces the step's effects, starting at index `first`. */

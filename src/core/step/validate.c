@@ -1,9 +1,9 @@
 /* The core's statistics, and the checks of its invariants. */
 #include "base/assert.h"
-#include "controllers.h"
-#include "members/members.h"
-#include "writes/commits.h"
-#include "writes/writes.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 
 static void swim_stats(const struct core *core, struct core_stats *stats)
 {

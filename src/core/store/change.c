@@ -1,8 +1,8 @@
 /* Begins a change of the store, and counts its verdict. */
 #include "base/memory.h"
-#include "records/records.h"
+#include "src/core/store/records/records.h"
+#include "src/core/store/store_internal.h"
 #include "store/store.h"
-#include "store_internal.h"
 
 /* Enough for some 3,000 typical workloads. */
 #define MEMOS_BYTES_MAX ((size_t)16 << 20)

@@ -1,6 +1,6 @@
 /* Maintains the digest: 64 sums of record hashes, selected by the top six bits of the key hash
  * (proto/state.md 6). Sums, unlike XOR, reveal a record that is counted twice. */
-#include "store_internal.h"
+#include "src/core/store/store_internal.h"
 
 #include <string.h>
 

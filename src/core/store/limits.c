@@ -1,7 +1,7 @@
 #include "store/limits.h"
 
+#include "src/core/store/store_internal.h"
 #include "store/archive.h"
-#include "store_internal.h"
 
 /* Returns the largest usage of any namespace. Cluster-scoped objects do not count. */
 static uint64_t largest_share(const struct store *store, enum share_kind kind)

@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "objects/entries.h"
-#include "objects/serials.h"
-#include "records/records.h"
-#include "sync/hints.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/objects/serials.h"
+#include "src/core/store/records/records.h"
+#include "src/core/store/sync/hints.h"
 
 static size_t or_default(size_t value, size_t default_value)
 {

@@ -4,9 +4,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "objects/entries.h"
-#include "objects/serials.h"
-#include "records/records.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/objects/serials.h"
+#include "src/core/store/records/records.h"
 
 struct recount {
     uint64_t buckets[STORE_BUCKETS_COUNT], leaves[STORE_LEAVES_COUNT];

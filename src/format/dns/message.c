@@ -5,7 +5,7 @@
 #include "base/array.h"
 #include "base/big_endian.h"
 #include "base/integer.h"
-#include "wire.h"
+#include "src/format/dns/wire.h"
 
 /* Maximum compression pointers per name, equal to the maximum number of labels. Without this limit,
  * every record in a packet could follow thousands of pointers. */

@@ -1,5 +1,5 @@
 /* Follows a plan of upstream queries, and builds the reply from their answers. */
-#include "resolve_internal.h"
+#include "src/format/dns/resolve_internal.h"
 
 /* Maximum length of an upstream chain of aliases. */
 #define CHAIN_LENGTH_MAX 32

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
-#include "wire.h"
+#include "src/format/dns/wire.h"
 
 #define POINTER_FLAGS 0xc000u
 #define POINTER_MAX   0x3fffu

@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "resolve_internal.h"
+#include "src/format/dns/resolve_internal.h"
 
 /* Maximum length of a chain of ExternalName aliases. */
 #define ALIASES_MAX 8

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "wire.h"
+#include "src/format/dns/wire.h"
 
 #define OPCODE_UPDATE 5
 #define TYPE_TSIG     250

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "parser.h"
+#include "src/format/dockerfile/parser.h"
 
 #define SPACE           " \t"
 #define FLAGS_GIVEN_MAX 64

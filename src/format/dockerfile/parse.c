@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "parser.h"
+#include "src/format/dockerfile/parser.h"
 
 #define SPACE " \t"
 

@@ -1,7 +1,7 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "parser.h"
+#include "src/format/dockerfile/parser.h"
 
 #define SPACE " \t"
 

@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "find_last.h"
+#include "src/format/http1/find_last.h"
 
 /* Fields that are hop-by-hop or regenerated. */
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "find_last.h"
+#include "src/format/http1/find_last.h"
 
 /* Maximum digits of Content-Length. A size of 2^63 or more would overflow in some servers. */
 #define BODY_DIGITS_MAX 18

@@ -7,7 +7,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "key.h"
+#include "src/format/jwt/key.h"
 
 /* Limits for the parts that are decoded before the signature is verified. */
 #define HEADER_CHARS_MAX    1024

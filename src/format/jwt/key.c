@@ -1,5 +1,5 @@
 /* Keys, and their form as JWKs. OpenSSL's failures to allocate are asserted. */
-#include "key.h"
+#include "src/format/jwt/key.h"
 
 #include <openssl/core_names.h>
 #include <openssl/ec.h>

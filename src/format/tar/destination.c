@@ -1,4 +1,4 @@
-#include "destination.h"
+#include "src/format/tar/destination.h"
 
 #include <errno.h>
 #include <fcntl.h>

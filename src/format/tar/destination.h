@@ -5,7 +5,7 @@
 
 #include <sys/types.h>
 
-#include "header.h"
+#include "src/format/tar/header.h"
 #include "tar/tarball.h"
 
 struct place {

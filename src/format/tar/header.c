@@ -1,4 +1,4 @@
-#include "header.h"
+#include "src/format/tar/header.h"
 
 #include <stdio.h>
 #include <stdlib.h>

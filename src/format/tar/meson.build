@@ -3,5 +3,3 @@ tar_lib = static_library('tar', files('destination.c', 'header.c', 'pack.c', 'un
   client_only ? [] : files('preload.c'), include_directories: tar_inc,
   dependencies: [base_dep, os_dep, archive_dep], c_args: gnu_source)
 tar_dep = declare_dependency(link_with: tar_lib, include_directories: tar_inc, dependencies: [base_dep, archive_dep])
-# Exposes the internal headers to the fuzz harness.
-tar_private_dep = declare_dependency(include_directories: '.')

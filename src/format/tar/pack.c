@@ -9,7 +9,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "header.h"
+#include "src/format/tar/header.h"
 #include "tar/tarball.h"
 
 #define COPY_BYTES ((size_t)64 << 10)

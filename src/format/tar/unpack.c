@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "destination.h"
 #include "os/file.h"
+#include "src/format/tar/destination.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
 

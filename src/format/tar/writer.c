@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/memory.h"
-#include "header.h"
 #include "os/file.h"
+#include "src/format/tar/header.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
 

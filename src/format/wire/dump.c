@@ -1,4 +1,4 @@
-#include "dump.h"
+#include "src/format/wire/dump.h"
 
 #include <inttypes.h>
 

@@ -1,9 +1,9 @@
-#include "reader.h"
+#include "src/format/wire/reader.h"
 
 #include <string.h>
 
 #include "base/big_endian.h"
-#include "rules.h"
+#include "src/format/wire/rules.h"
 #include "wire/scan.h"
 
 static void fail(struct wire_reader *reader, enum wire_verdict verdict)

@@ -1,7 +1,7 @@
-#include "rules.h"
+#include "src/format/wire/rules.h"
 
 #include "base/utf8.h"
-#include "reader.h"
+#include "src/format/wire/reader.h"
 
 bool wire_is_text(struct bytes text)
 {

@@ -1,7 +1,7 @@
-#include "writer.h"
+#include "src/format/wire/writer.h"
 
 #include "base/assert.h"
-#include "reader.h"
+#include "src/format/wire/reader.h"
 
 static int append(void *data, const char *bytes, size_t size_bytes)
 {

@@ -1,4 +1,4 @@
-#include "dns_server.h"
+#include "src/ingress/dns/dns_server.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -10,8 +10,8 @@
 #include "base/memory.h"
 #include "base/share.h"
 #include "dns/cache.h"
-#include "dns_tcp.h"
-#include "upstream.h"
+#include "src/ingress/dns/dns_tcp.h"
+#include "src/ingress/dns/upstream.h"
 
 /* Datagrams per loop iteration, so that other work is not starved. */
 #define DATAGRAMS_MAX 64

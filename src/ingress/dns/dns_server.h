@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "dns/zone.h"
-#include "dns_tcp.h"
+#include "src/ingress/dns/dns_tcp.h"
 
 struct dns_server;
 

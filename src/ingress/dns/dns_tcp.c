@@ -1,4 +1,4 @@
-#include "dns_tcp.h"
+#include "src/ingress/dns/dns_tcp.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "server_socket.h"
+#include "src/ingress/dns/server_socket.h"
 
 #include <errno.h>
 #include <net/if.h>

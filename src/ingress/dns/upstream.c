@@ -1,4 +1,4 @@
-#include "upstream.h"
+#include "src/ingress/dns/upstream.h"
 
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "server_socket.h"
+#include "src/ingress/dns/server_socket.h"
 
 /* How long to wait for a server before the next is tried as well. The third server still responds
  * before a pod gives up. */

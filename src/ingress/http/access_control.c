@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "http_internal.h"
-#include "logins.h"
+#include "src/ingress/http/http_internal.h"
+#include "src/ingress/http/logins.h"
 
 /* How long a request may wait for its credentials to be verified. */
 #define LOGIN_MS 20000

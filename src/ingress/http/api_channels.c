@@ -1,4 +1,4 @@
-#include "api_channels.h"
+#include "src/ingress/http/api_channels.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #define SHOAL_INGRESS_HTTP_API_CHANNELS_H
 
 #include "http1/head.h"
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 /* Each idle channel takes one of the agent's connections, so this is well below the 128 that the
  * agent reserves for administrators and peers. */

@@ -1,4 +1,4 @@
-#include "api_dispatch.h"
+#include "src/ingress/http/api_dispatch.h"
 
 #include <unistd.h>
 

@@ -6,7 +6,7 @@
 #ifndef SHOAL_INGRESS_HTTP_API_DISPATCH_H
 #define SHOAL_INGRESS_HTTP_API_DISPATCH_H
 
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 /* Turns `http` into the API proxy, which requests channels on `control_fd`. The result lives as
  * long as the process. */

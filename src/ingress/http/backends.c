@@ -1,4 +1,4 @@
-#include "backends.h"
+#include "src/ingress/http/backends.h"
 
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/tree.h"
-#include "h2_pod.h"
 #include "ingress/feed.h"
+#include "src/ingress/http/h2_pod.h"
 
 /* Maximum concurrent requests per pod. More would only queue there, while a rejected client can try
  * elsewhere. */

@@ -6,7 +6,7 @@
 #include <uv.h>
 
 #include "routing/balance.h"
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 struct backends;
 struct backend;

@@ -1,4 +1,4 @@
-#include "certificates.h"
+#include "src/ingress/http/certificates.h"
 
 #include <stdlib.h>
 #include <string.h>

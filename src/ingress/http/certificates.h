@@ -3,7 +3,7 @@
 #define SHOAL_INGRESS_HTTP_CERTIFICATES_H
 
 #include "base/buf.h"
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 struct certificates;
 

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 #define KEY_BYTES_MAX 1024
 

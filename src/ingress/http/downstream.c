@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_dispatch.h"
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "h2_downstream.h"
-#include "http_internal.h"
+#include "src/ingress/http/api_dispatch.h"
+#include "src/ingress/http/h2_downstream.h"
+#include "src/ingress/http/http_internal.h"
 
 /* Time limit for receiving a request head, so that slow clients cannot hold connections. */
 #define HEAD_MS 10000

@@ -4,10 +4,10 @@
 
 #include <limits.h>
 
-#include "api_dispatch.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "http_internal.h"
+#include "src/ingress/http/api_dispatch.h"
+#include "src/ingress/http/http_internal.h"
 
 /* Timeout for connecting to a pod. It leaves time to try a second pod before the client gives
  * up. */

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 /* The precision of time limits. Each check walks all clients. */
 #define LIMITS_MS 50

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "http1/proxy_protocol.h"
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 #define HTTPS_PORT 443
 

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "h2_internal.h"
+#include "src/ingress/http/h2_internal.h"
 
 /* Maximum concurrent requests per connection; a common limit that is enough for browsers. */
 #define REQUESTS_MAX 128

@@ -4,7 +4,7 @@
 #ifndef SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
 #define SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
 
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 /* The client connection preface (RFC 9113 3.4). */
 #define H2_PREFACE       "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"

@@ -1,4 +1,4 @@
-#include "h2_fields.h"
+#include "src/ingress/http/h2_fields.h"
 
 #include "base/assert.h"
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_INGRESS_HTTP_H2_INTERNAL_H
 #define SHOAL_INGRESS_HTTP_H2_INTERNAL_H
 
-#include "h2_downstream.h"
-#include "h2_fields.h"
+#include "src/ingress/http/h2_downstream.h"
+#include "src/ingress/http/h2_fields.h"
 
 /* What nghttp2 allocates for a stream. */
 #define H2_STREAM_BYTES 512

@@ -1,4 +1,4 @@
-#include "h2_pod.h"
+#include "src/ingress/http/h2_pod.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,9 +9,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "h2_fields.h"
 #include "http1/framing.h"
 #include "http1/request.h"
+#include "src/ingress/http/h2_fields.h"
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)

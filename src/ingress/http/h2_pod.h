@@ -3,7 +3,7 @@
 #ifndef SHOAL_INGRESS_HTTP_H2_POD_H
 #define SHOAL_INGRESS_HTTP_H2_POD_H
 
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 struct h2_pod;
 

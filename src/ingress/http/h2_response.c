@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "h2_internal.h"
+#include "src/ingress/http/h2_internal.h"
 
 /* Response bytes that are buffered before the pod is paused. */
 #define OUT_BYTES_MAX ((size_t)8 << 10)

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 /* Requests that one namespace may have waiting on this node. All namespaces together may use half
  * of the clients. */

@@ -1,10 +1,10 @@
 /* The HTTP proxy's listeners and timers. */
-#include "http.h"
+#include "src/ingress/http/http.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "h2_downstream.h"
-#include "http_internal.h"
+#include "src/ingress/http/h2_downstream.h"
+#include "src/ingress/http/http_internal.h"
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000

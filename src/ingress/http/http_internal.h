@@ -11,17 +11,17 @@
 
 #include <bsd/sys/queue.h>
 
-#include "api_channels.h"
-#include "backends.h"
 #include "base/cidr.h"
 #include "base/tree.h"
-#include "certificates.h"
-#include "http.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "routing/upload_window.h"
+#include "src/ingress/http/api_channels.h"
+#include "src/ingress/http/backends.h"
+#include "src/ingress/http/certificates.h"
+#include "src/ingress/http/http.h"
 
 /* Input buffer limit: a request head plus one read. A pipelining client is paused at half of
  * this. */

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "h2_downstream.h"
-#include "http_internal.h"
+#include "src/ingress/http/h2_downstream.h"
+#include "src/ingress/http/http_internal.h"
 
 static const struct budget budget = {
     /* Leaves room for 128 HTTP/2 uploads with full flow control windows, which take 12 MiB. */

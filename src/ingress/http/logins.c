@@ -1,4 +1,4 @@
-#include "logins.h"
+#include "src/ingress/http/logins.h"
 
 #include <bsd/sys/queue.h>
 #include <netinet/in.h>

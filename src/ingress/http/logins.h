@@ -4,7 +4,7 @@
 #ifndef SHOAL_INGRESS_HTTP_LOGINS_H
 #define SHOAL_INGRESS_HTTP_LOGINS_H
 
-#include "password_worker.h"
+#include "src/ingress/http/password_worker.h"
 
 struct logins;
 struct login;

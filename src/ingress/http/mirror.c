@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/share.h"
-#include "http_internal.h"
+#include "src/ingress/http/http_internal.h"
 
 /* A small request counts as this much, which also bounds their number. */
 #define MIRROR_BYTES_MIN (16 << 10)

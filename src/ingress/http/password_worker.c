@@ -1,4 +1,4 @@
-#include "password_worker.h"
+#include "src/ingress/http/password_worker.h"
 
 #include <string.h>
 #include <sys/resource.h>

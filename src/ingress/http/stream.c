@@ -1,4 +1,4 @@
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -9,8 +9,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "stream_internal.h"
-#include "tls_memory.h"
+#include "src/ingress/http/stream_internal.h"
+#include "src/ingress/http/tls_memory.h"
 
 #define READ_BYTES       ((size_t)64 << 10)
 #define SMALL_READ_BYTES ((size_t)8 << 10)

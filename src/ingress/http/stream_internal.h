@@ -4,7 +4,7 @@
 
 #include <bsd/sys/queue.h>
 
-#include "stream.h"
+#include "src/ingress/http/stream.h"
 
 /* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
  * BUDGET_BUFFERS. An idle session of OpenSSL 3.5 takes up to 26 KiB. */

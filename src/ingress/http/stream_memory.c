@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "stream_internal.h"
+#include "src/ingress/http/stream_internal.h"
 
 static LIST_HEAD(, stream) accepted;
 static size_t accepted_count;

@@ -9,7 +9,7 @@
 
 #include <linux/netfilter_ipv4.h>
 
-#include "stream_internal.h"
+#include "src/ingress/http/stream_internal.h"
 
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
 #define KERNEL_UNSENT_BYTES (256 << 10)

@@ -6,8 +6,8 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "http_internal.h"
 #include "routing/forward_auth.h"
+#include "src/ingress/http/http_internal.h"
 
 /* A client whose sign-in URL would be longer gets status 401. */
 #define SIGNIN_BYTES_MAX ((size_t)16 << 10)

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "http_internal.h"
 #include "ingress/feed.h"
+#include "src/ingress/http/http_internal.h"
 
 /* The routes of one Ingress as received. `struct route`, `canary` and `access` point into `value`.
  */

@@ -1,4 +1,4 @@
-#include "tls_memory.h"
+#include "src/ingress/http/tls_memory.h"
 
 #include <malloc.h>
 #include <stdlib.h>

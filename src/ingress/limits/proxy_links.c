@@ -1,4 +1,4 @@
-#include "proxy_links.h"
+#include "src/ingress/limits/proxy_links.h"
 
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -14,8 +14,8 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/tree.h"
-#include "http/stream.h"
 #include "ingress/feed.h"
+#include "src/ingress/http/stream.h"
 
 /* Silence is counted in ticks, so that a process that was stalled does not blame its peers. */
 #define LINK_TICK_MS     250

@@ -9,8 +9,8 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "http/http_internal.h"
-#include "proxy_links.h"
+#include "src/ingress/http/http_internal.h"
+#include "src/ingress/limits/proxy_links.h"
 
 /* Half of what a namespace may have waiting (holding.c). */
 #define WAITING_PER_BACKEND_MAX 1024

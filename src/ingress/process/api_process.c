@@ -13,9 +13,9 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "http/api_dispatch.h"
-#include "http/tls_memory.h"
-#include "sandbox.h"
+#include "src/ingress/http/api_dispatch.h"
+#include "src/ingress/http/tls_memory.h"
+#include "src/ingress/process/sandbox.h"
 
 #define SWEEP_MS 1000
 /* The process exits after this long without a connection, so that it costs an idle node nothing. */

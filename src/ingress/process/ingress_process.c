@@ -10,13 +10,13 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "dns/dns_server.h"
-#include "http/http.h"
-#include "http/password_worker.h"
-#include "http/stream.h"
-#include "http/tls_memory.h"
-#include "sandbox.h"
-#include "table.h"
+#include "src/ingress/dns/dns_server.h"
+#include "src/ingress/http/http.h"
+#include "src/ingress/http/password_worker.h"
+#include "src/ingress/http/stream.h"
+#include "src/ingress/http/tls_memory.h"
+#include "src/ingress/process/sandbox.h"
+#include "src/ingress/process/table.h"
 
 /* The sockets passed by the shim (src/node/runtime/shim/ingress_proxy.c). An unused slot holds a
  * descriptor that is not a socket. */

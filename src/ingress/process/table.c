@@ -1,4 +1,4 @@
-#include "table.h"
+#include "src/ingress/process/table.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 #include "model/admission/defaults.h"
 
-#include "custom/structural.h"
 #include "model/custom/definition.h"
 #include "model/schema/limits.h"
+#include "src/model/custom/structural.h"
 
 /* Stands in for a name that will be generated, whose absence would stop the checks that add
  * defaults. */

@@ -9,11 +9,11 @@
 #include "base/minmax.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "decode/template_tree.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
-#include "resource_amounts.h"
-#include "validation/checker.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/decode/template_tree.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 static const char *const lists[] = {"initContainers", "containers"};
 

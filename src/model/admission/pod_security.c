@@ -8,8 +8,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "decode/template_tree.h"
-#include "encoding/json/json.h"
 #include "model/admission/grants.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
@@ -18,9 +16,11 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
-#include "pod/app_armor.h"
-#include "pod_security.h"
-#include "validation/checker.h"
+#include "src/model/admission/pod_security.h"
+#include "src/model/decode/template_tree.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/pod/app_armor.h"
+#include "src/model/validation/checker.h"
 
 /* ---- The rules, with the order and names that Kubernetes uses */
 

@@ -4,10 +4,10 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
-#include "pod_security.h"
-#include "validation/checker.h"
+#include "src/model/admission/pod_security.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 static const char *const level_names[] = {"privileged", "baseline", "restricted", NULL};
 

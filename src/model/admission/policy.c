@@ -7,9 +7,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
-#include "policy_programs.h"
+#include "src/model/admission/policy_programs.h"
+#include "src/model/encoding/json/json.h"
 
 #define ANNOTATION_BYTES_MAX 10240 /* Kubernetes truncates a value to this size. */
 

@@ -1,12 +1,12 @@
-#include "policy_programs.h"
+#include "src/model/admission/policy_programs.h"
 
 #include <string.h>
 
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "src/model/encoding/json/json.h"
 
 static const struct {
     const char *list, *field;

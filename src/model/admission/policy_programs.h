@@ -3,7 +3,7 @@
 #define SHOAL_MODEL_ADMISSION_POLICY_PROGRAMS_H
 
 #include "model/admission/request.h"
-#include "validation/checker.h"
+#include "src/model/validation/checker.h"
 
 /* The policy's own variables come after these. Match conditions cannot use them. */
 enum { POLICY_VARIABLE_PARAMS = MODEL_ADMISSION_VARIABLES_COUNT, POLICY_BASE_VARIABLES_COUNT };

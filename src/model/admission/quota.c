@@ -7,11 +7,11 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "decode/template_tree.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
-#include "resource_amounts.h"
-#include "schema/tables.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/decode/template_tree.h"
+#include "src/model/schema/tables.h"
 
 #define CLASS_INFIX ".storageclass.storage.k8s.io/"
 

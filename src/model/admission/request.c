@@ -6,9 +6,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
+#include "src/model/encoding/json/json.h"
 
 static struct bytes group_of(const char *api_version)
 {

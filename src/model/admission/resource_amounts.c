@@ -1,15 +1,15 @@
-#include "resource_amounts.h"
+#include "src/model/admission/resource_amounts.h"
 
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
 #include "model/pod/status.h"
-#include "validation/formats.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/formats.h"
 
 uint64_t model_quota_milli(const json_t *quantity)
 {

@@ -1,9 +1,9 @@
 /* Kubernetes' library for authorization checks. A chain of calls collects the attributes of a
  * SubjectAccessReview, and check() passes it to the caller's authorizer. */
 #include "base/array.h"
-#include "library.h"
 #include "model/encoding/json_field.h"
-#include "validation/formats.h"
+#include "src/model/cel/library.h"
+#include "src/model/validation/formats.h"
 
 /* Kubernetes' price, which allows two checks in an expression, and the work of one. */
 #define CHECK_COST  350000

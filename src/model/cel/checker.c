@@ -1,7 +1,7 @@
 /* Resolves names and gives every node a type. A node with a problem gets the type of errors, which
  * is compatible with all others, so that each problem is reported once. */
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 /* The variables of the enclosing loops, innermost first. */
 struct scope {

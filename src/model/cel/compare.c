@@ -1,7 +1,7 @@
 /* Equality and order. Numbers of different types compare by value. */
 #include "base/json_text.h"
 #include "base/text.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
 

@@ -1,7 +1,7 @@
 /* Runs the stages of compilation, and words their problems as cel-go does. */
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 #define PROBLEMS_MAX 16 /* More than fit in a message. */
 

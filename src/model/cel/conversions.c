@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 /* Appends the fewest digits that identify the number, as Go's %g does. */
 static void append_double(double number, struct buf *out)

@@ -1,5 +1,5 @@
 /* The cost of calls, as cel-go and Kubernetes count it at run time. */
-#include "library.h"
+#include "src/model/cel/library.h"
 
 /* Go computes costs in floating point, and the rounding shows. */
 static uint64_t scale(size_t size, double factor)

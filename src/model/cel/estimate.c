@@ -1,5 +1,5 @@
 /* Estimates the cost of a checked tree, as it was before its constants were folded. */
-#include "estimate.h"
+#include "src/model/cel/estimate.h"
 
 #include "base/minmax.h"
 #include "base/text.h"

@@ -3,7 +3,7 @@
 #ifndef SHOAL_MODEL_CEL_ESTIMATE_H
 #define SHOAL_MODEL_CEL_ESTIMATE_H
 
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 #define CEL_UNBOUNDED UINT64_MAX
 

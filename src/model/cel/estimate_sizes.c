@@ -1,7 +1,7 @@
 /* The largest size of a value, from its schema or else from the size of a request. */
 #include "base/json_text.h"
 #include "base/text.h"
-#include "estimate.h"
+#include "src/model/cel/estimate.h"
 
 #define REQUEST_BYTES_MAX (3u << 20) /* In Kubernetes. */
 

@@ -1,7 +1,7 @@
 /* Kubernetes' format library, with the messages of apimachinery's validation package. */
 #include "base/array.h"
 #include "base/base64.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define LABEL      "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 #define SUBDOMAIN  LABEL "(\\." LABEL ")*"

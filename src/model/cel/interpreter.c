@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 /* Variables that are defined by programs nest deeper than one tree. */
 #define EVALUATION_DEPTH_MAX (2 * CEL_DEPTH_MAX)

@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 static const char digits[] = "0123456789";
 

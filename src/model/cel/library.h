@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_CEL_LIBRARY_H
 #define SHOAL_MODEL_CEL_LIBRARY_H
 
-#include "value.h"
+#include "src/model/cel/value.h"
 
 #define CEL_ARGUMENTS_MAX 4
 

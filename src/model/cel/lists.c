@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 static bool have_same_keys(struct cel_meter *meter, const json_t *names, const struct cel_value *a,
                            const struct cel_value *b)

@@ -1,6 +1,6 @@
 /* Checks and precomputes the constant parts of an expression whose types are correct. */
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 static bool is_call(const struct cel_node *node, const char *name)
 {

@@ -1,6 +1,6 @@
 /* Runs the macros that iterate. The costs are those of the folds that cel-go expands them to. */
 #include "base/array.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 /* The cost of `result + [element]` or `cel.@mapInsert(result, ...)`, without the list. */
 #define STEP_COST 2

@@ -2,7 +2,7 @@
  * is a kind of loop, which loops.c runs at the cost of that expansion. */
 #include "base/array.h"
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 static const struct cel_macro macros[] = {
     {"all", CEL_LOOP_ALL, 1},

@@ -1,5 +1,5 @@
 /* Counts the cost, the work and the memory of a compilation or an evaluation. */
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define BYTES_PER_STEP 16
 

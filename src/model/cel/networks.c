@@ -4,7 +4,7 @@
 #include "base/address.h"
 #include "base/array.h"
 #include "base/ascii.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 enum class { UNSPECIFIED, LOOPBACK, LINK_MULTICAST, LINK_UNICAST, GLOBAL_UNICAST };
 

@@ -1,6 +1,6 @@
 /* The operators, and the functions of optional values. */
 #include "base/array.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 static struct cel_value int_arithmetic(const struct cel_call *call)
 {

@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 /* The steps that a search of all libraries takes. */
 #define SEARCH_STEPS 128

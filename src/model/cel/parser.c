@@ -1,7 +1,7 @@
 /* Parses by recursive descent, and stops at the first syntax error. The messages are those of the
  * parser that ANTLR generates for cel-go. */
 #include "base/array.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 #define OPERANDS                                                                                   \
     "'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, "        \

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/ascii.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define PRECISION_MAX 100
 

@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define MANTISSA_LIMIT ((__int128)1000000000000000000 * 1000000000000000000)
 #define EXPONENT_MIN   (-9)

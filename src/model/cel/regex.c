@@ -2,8 +2,8 @@
  * and its work counts against the budget. */
 #include "base/array.h"
 #include "base/memory.h"
-#include "custom/pattern.h"
-#include "library.h"
+#include "src/model/cel/library.h"
+#include "src/model/custom/pattern.h"
 
 #define CACHE_SIZE 8
 /* One search cannot be cancelled, so it has a limit of its own. */

@@ -1,7 +1,7 @@
 /* Derives types from a structural schema, only for the fields that an expression selects. */
 #include "base/array.h"
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 bool cel_is_reserved(struct bytes word)
 {

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/integer.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define DIGITS       "0123456789"
 #define ALPHANUMERIC DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-"

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/array.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 #define NOT_FOUND SIZE_MAX
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_CEL_SYNTAX_H
 #define SHOAL_MODEL_CEL_SYNTAX_H
 
-#include "library.h"
+#include "src/model/cel/library.h"
 
 enum cel_node_kind {
     CEL_NODE_LITERAL,

@@ -6,8 +6,8 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
-#include "library.h"
-#include "units/time_zones.h"
+#include "src/model/cel/library.h"
+#include "src/model/units/time_zones.h"
 
 #define SECOND_NS   INT64_C(1000000000)
 #define DAY_S       86400

@@ -1,7 +1,7 @@
 /* Infers types by unification, with cel-go's rules for dyn and null. */
 #include "base/array.h"
 #include "base/text.h"
-#include "syntax.h"
+#include "src/model/cel/syntax.h"
 
 struct cel_binding {
     const struct cel_type *type; /* NULL until it is inferred. */

@@ -3,7 +3,7 @@
 #include "base/ascii.h"
 #include "base/percent.h"
 #include "base/utf8.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 enum part { SCHEME, HOST, HOSTNAME, PORT, PATH, QUERY, USER, PARTS_COUNT };
 

@@ -3,7 +3,7 @@
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "library.h"
+#include "src/model/cel/library.h"
 
 const char *cel_kind_name(enum cel_kind kind)
 {

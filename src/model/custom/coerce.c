@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/schema/limits.h"
-#include "structural.h"
+#include "src/model/custom/structural.h"
 
 static const char *const resource_fields[] = {"apiVersion", "kind", "metadata", NULL};
 

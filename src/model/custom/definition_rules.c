@@ -1,5 +1,5 @@
 /* Follows kube-apiserver, including the paths at which it reports errors. */
-#include "definition_rules.h"
+#include "src/model/custom/definition_rules.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "structural.h"
-#include "validation/formats.h"
+#include "src/model/custom/structural.h"
+#include "src/model/validation/formats.h"
 
 #define REPORT(checker, path, reason, ...)                                                         \
     model_check_report((checker), (path), MODEL_REASON_##reason, __VA_ARGS__)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_CUSTOM_DEFINITION_RULES_H
 #define SHOAL_MODEL_CUSTOM_DEFINITION_RULES_H
 
-#include "validation/checker.h"
+#include "src/model/validation/checker.h"
 
 /* The `check` function of the whole object. Also adds the default names. */
 

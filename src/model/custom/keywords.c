@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "structural.h"
+#include "src/model/custom/structural.h"
 
 enum keyword_type {
     KEYWORD_ANY,

@@ -9,8 +9,8 @@
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
 #include "model/validation/status.h"
-#include "rules.h"
-#include "schema/tables.h"
+#include "src/model/custom/rules.h"
+#include "src/model/schema/tables.h"
 
 static struct model_schema_field field_of(struct arena *arena, const char *name, json_t *schema);
 

@@ -9,7 +9,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
-#include "rules.h"
+#include "src/model/custom/rules.h"
 
 /* Each field appears this much deeper in metadata.managedFields, which clients send back. */
 #define MANAGED_DEPTH 6

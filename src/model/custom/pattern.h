@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "unicode.h"
+#include "src/model/custom/unicode.h"
 
 #define PATTERN_BYTES_MAX        8192
 #define PATTERN_INSTRUCTIONS_MAX 16384

@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "pattern.h"
+#include "src/model/custom/pattern.h"
 
 #define DEPTH_MAX     100
 #define REPEAT_MAX    1000 /* As in Go. */

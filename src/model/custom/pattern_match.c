@@ -1,7 +1,7 @@
 /* Runs a pattern by following all of its paths at once (Thompson, 1968). */
 #include "base/ascii.h"
 #include "base/memory.h"
-#include "pattern.h"
+#include "src/model/custom/pattern.h"
 
 #define SEARCH_STEPS 6 /* Of a lookup in a Unicode table. */
 #define CASES_MAX    4 /* The most forms that a letter has, as theta does. */

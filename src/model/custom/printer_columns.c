@@ -4,11 +4,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
 
 /* The values that the path of one cell may visit. */
 #define CELL_STEPS_MAX 4096

@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "schema/tables.h"
-#include "structural.h"
+#include "src/model/custom/structural.h"
+#include "src/model/schema/tables.h"
 
 #define GROUP "apiextensions.k8s.io/"
 

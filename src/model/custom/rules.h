@@ -4,7 +4,7 @@
 #define SHOAL_MODEL_CUSTOM_RULES_H
 
 #include "model/cel.h"
-#include "structural.h"
+#include "src/model/custom/structural.h"
 
 enum { RULE_SELF, RULE_OLD_SELF, RULE_VARIABLES_COUNT };
 

@@ -5,7 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "rules.h"
+#include "src/model/custom/rules.h"
 
 #define REPORT(walk, path, reason, ...)                                                            \
     model_check_report((walk)->checker, (path), MODEL_REASON_##reason, __VA_ARGS__)

@@ -5,7 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "rules.h"
+#include "src/model/custom/rules.h"
 
 /* The work of visiting a value, and of setting up an evaluation. */
 #define VISIT_STEPS      16

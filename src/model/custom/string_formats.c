@@ -7,9 +7,9 @@
 #include "base/base64.h"
 #include "base/cidr.h"
 #include "base/text.h"
-#include "pattern.h"
-#include "structural.h"
-#include "validation/formats.h"
+#include "src/model/custom/pattern.h"
+#include "src/model/custom/structural.h"
+#include "src/model/validation/formats.h"
 
 #define HEX   "[0-9a-fA-F]"
 #define DATE  "\\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\\d|3[01])"

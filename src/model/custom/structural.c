@@ -1,5 +1,5 @@
 /* Checks the schema of a CustomResourceDefinition by kube-apiserver's rules, with its paths. */
-#include "structural.h"
+#include "src/model/custom/structural.h"
 
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
-#include "pattern.h"
-#include "rules.h"
+#include "src/model/custom/pattern.h"
+#include "src/model/custom/rules.h"
 
 #define REPORT(walk, path, reason, ...)                                                            \
     model_check_report((walk)->checker, (path), MODEL_REASON_##reason, __VA_ARGS__)

@@ -4,9 +4,9 @@
 #define SHOAL_MODEL_CUSTOM_STRUCTURAL_H
 
 #include "base/json_text.h"
-#include "encoding/json/json.h"
 #include "model/cel.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 #define X_EMBEDDED      "x-kubernetes-embedded-resource"
 #define X_INT_OR_STRING "x-kubernetes-int-or-string"

@@ -1,4 +1,4 @@
-#include "unicode.h"
+#include "src/model/custom/unicode.h"
 
 #include "base/bisect.h"
 

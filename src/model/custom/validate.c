@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "pattern.h"
-#include "structural.h"
+#include "src/model/custom/pattern.h"
+#include "src/model/custom/structural.h"
 
 /* The cost of looking up all keywords of a schema, and of serializing a value. */
 #define VISIT_STEPS 64

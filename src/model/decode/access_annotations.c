@@ -1,4 +1,4 @@
-#include "access_annotations.h"
+#include "src/model/decode/access_annotations.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,10 +6,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "forward_auth.h"
 #include "model/decode/ingress.h"
-#include "schema/tables.h"
-#include "validation/formats.h"
+#include "src/model/decode/forward_auth.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/formats.h"
 
 #define KEY(name) MODEL_INGRESS_ANNOTATION name
 

@@ -2,9 +2,9 @@
 #ifndef SHOAL_MODEL_DECODE_ACCESS_ANNOTATIONS_H
 #define SHOAL_MODEL_DECODE_ACCESS_ANNOTATIONS_H
 
-#include "derive.h"
 #include "model/decode/ingress_access.h"
 #include "model/load.h"
+#include "src/model/decode/derive.h"
 
 /* `name` is an ingress-nginx annotation without its prefix. */
 bool model_is_access_annotation(const char *name);

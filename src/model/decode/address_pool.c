@@ -7,8 +7,8 @@
 #include "base/integer.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "derive.h"
 #include "model/encoding/json_field.h"
+#include "src/model/decode/derive.h"
 
 /* The prefix length that `struct cidr` gives to all of IPv4. */
 #define IPV4_MAPPED_BITS 96

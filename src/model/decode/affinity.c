@@ -1,5 +1,5 @@
 /* Decodes node affinity, pod affinity and topologySpreadConstraints. */
-#include "template.h"
+#include "src/model/decode/template.h"
 
 #define REQUIRED  required_during_scheduling_ignored_during_execution
 #define PREFERRED preferred_during_scheduling_ignored_during_execution

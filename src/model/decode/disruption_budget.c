@@ -1,7 +1,7 @@
 #include "model/decode/disruption_budget.h"
 
 #include "model/encoding/json_field.h"
-#include "template.h"
+#include "src/model/decode/template.h"
 
 struct model_budget model_budget_of(const struct kube_pod_disruption_budget_spec *spec)
 {

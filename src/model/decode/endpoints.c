@@ -4,8 +4,8 @@
 
 #include "base/integer.h"
 #include "base/text.h"
-#include "derive.h"
 #include "model/kind.h"
+#include "src/model/decode/derive.h"
 
 /* Endpoints with this label are ignored, as Kubernetes does not mirror them to EndpointSlices. */
 #define LABEL_SKIP "endpointslice.kubernetes.io/skip-mirror"

@@ -1,4 +1,4 @@
-#include "forward_auth.h"
+#include "src/model/decode/forward_auth.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
-#include "schema/tables.h"
-#include "validation/formats.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/formats.h"
 
 #define AUTH_VALUE_BYTES_MAX 1024
 #define AUTH_NAME_BYTES_MAX  64

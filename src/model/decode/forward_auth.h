@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_DECODE_FORWARD_AUTH_H
 #define SHOAL_MODEL_DECODE_FORWARD_AUTH_H
 
-#include "derive.h"
 #include "model/decode/ingress_access.h"
+#include "src/model/decode/derive.h"
 
 /* These return true if the text is a valid value of auth-url, auth-signin,
  * auth-signin-redirect-param, auth-method and auth-response-headers. */

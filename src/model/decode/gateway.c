@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "gateway_rules.h"
-#include "kinds/common.h"
 #include "model/decode/address_pool.h"
 #include "model/validation/name.h"
-#include "validation/formats.h"
+#include "src/model/decode/gateway_rules.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 /* The maxItems of the specification. */
 #define GATEWAY_LISTENERS_MAX 64

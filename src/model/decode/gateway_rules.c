@@ -1,6 +1,6 @@
 /* Decodes the rules of HTTPRoutes and GRPCRoutes. A value of the wrong type makes the whole route
  * invalid. A value that the proxy cannot honor affects only its rule. */
-#include "gateway_rules.h"
+#include "src/model/decode/gateway_rules.h"
 
 #include <string.h>
 #include <strings.h>
@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
-#include "validation/formats.h"
+#include "src/model/validation/formats.h"
 
 /* The limits of the specification. */
 #define RULE_MATCHES_MAX    64

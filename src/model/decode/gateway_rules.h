@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_DECODE_GATEWAY_RULES_H
 #define SHOAL_MODEL_DECODE_GATEWAY_RULES_H
 
-#include "derive.h"
 #include "model/decode/gateway.h"
+#include "src/model/decode/derive.h"
 
 /* The maxItems of most lists in the specification. */
 #define MODEL_GATEWAY_ITEMS_MAX 16

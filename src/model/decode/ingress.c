@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "access_annotations.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "derive.h"
-#include "validation/foreign_annotations.h"
+#include "src/model/decode/access_annotations.h"
+#include "src/model/decode/derive.h"
+#include "src/model/validation/foreign_annotations.h"
 
 /* Default idle timeout. It exceeds ingress-nginx's 60 s because model inference can take
  * minutes. */

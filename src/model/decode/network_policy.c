@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "derive.h"
+#include "src/model/decode/derive.h"
 
 /* Splits a CIDR such as "10.1.0.0/16" into address and prefix length. */
 static bool parse(const char *text, struct address *ret_address, unsigned long *ret_bits)

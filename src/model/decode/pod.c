@@ -3,19 +3,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/resource_amounts.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kube/reader.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/pod/downward_api.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
-#include "pod/app_armor.h"
-#include "validation/formats.h"
-#include "value_sources.h"
-#include "volumes/source.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/decode/value_sources.h"
+#include "src/model/kube/reader.h"
+#include "src/model/pod/app_armor.h"
+#include "src/model/validation/formats.h"
+#include "src/model/volumes/source.h"
 
 /* The pod has its own copy of the template, so it may change the lists and their items. A missing
  * message is a shared constant. */

@@ -7,13 +7,13 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "derive.h"
-#include "encoding/json/json.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
+#include "src/model/decode/derive.h"
+#include "src/model/encoding/json/json.h"
 
 #define AFFINITY_S_DEFAULT 10800
 #define SPACES             " \t\r\n"

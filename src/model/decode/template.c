@@ -1,10 +1,10 @@
-#include "template.h"
+#include "src/model/decode/template.h"
 
 #include <stdlib.h>
 
 #include "base/text.h"
 #include "model/pod/volume_type.h"
-#include "volumes/source.h"
+#include "src/model/volumes/source.h"
 
 struct model_pairs derive_labels(struct derivation *decoder, struct model_pairs labels)
 {

@@ -3,8 +3,8 @@
 #ifndef SHOAL_MODEL_DECODE_TEMPLATE_H
 #define SHOAL_MODEL_DECODE_TEMPLATE_H
 
-#include "derive.h"
 #include "model/decode/workload.h"
+#include "src/model/decode/derive.h"
 
 /* Sets the fields that describe the pods. `invalid_field` is that of the enclosing spec.
  * `slot_claims` names the volumes for which each slot has its own PVC. */

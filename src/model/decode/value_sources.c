@@ -1,4 +1,4 @@
-#include "value_sources.h"
+#include "src/model/decode/value_sources.h"
 
 #include <inttypes.h>
 #include <stdio.h>

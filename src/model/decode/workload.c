@@ -2,8 +2,6 @@
 
 #include <stdio.h>
 
-#include "admission/pod_security.h"
-#include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -16,7 +14,9 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/qos.h"
-#include "template.h"
+#include "src/model/admission/pod_security.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/decode/template.h"
 
 #define TEMPLATE_HASH_SEED 0
 

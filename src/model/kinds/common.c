@@ -1,4 +1,4 @@
-#include "common.h"
+#include "src/model/kinds/common.h"
 
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "model/decode/workload.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
-#include "validation/formats.h"
+#include "src/model/validation/formats.h"
 
 /* ---- Columns */
 

@@ -3,11 +3,11 @@
 #define SHOAL_MODEL_KINDS_COMMON_H
 
 #include "base/array.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/table/column.h"
-#include "schema/tables.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 #define MODEL_SECONDS_MAX 2147483647
 

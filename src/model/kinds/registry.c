@@ -10,7 +10,7 @@
 #include "base/utf8.h"
 #include "model/validation/name.h"
 #include "model/validation/suggest.h"
-#include "validation/formats.h"
+#include "src/model/validation/formats.h"
 
 static const struct model_kind_info *const kinds[MODEL_KINDS_COUNT] = {
 #define MODEL_KIND_ENTRY(constant, table) [MODEL_KIND_##constant] = &model_kind_##table,

@@ -1,15 +1,15 @@
 /* Converts objects from removed API versions, following the Kubernetes "Deprecated API Migration
  * Guide" and pkg/apis. If an old version differed only in its defaults, the current defaults
  * apply. */
-#include "removed_versions.h"
+#include "src/model/kinds/removed_versions.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "src/model/encoding/json/json.h"
 
 static void rename_member(json_t *object, const char *before, const char *after)
 {

@@ -1,6 +1,6 @@
 /* Reads compact JSON straight into structs, without building a tree. Each `read_` function consumes
  * a value of its type, or returns false. */
-#include "reader.h"
+#include "src/model/kube/reader.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
-#include "reader.h"
+#include "src/model/kube/reader.h"
 
 /* A message that owns its memory. */
 struct root {

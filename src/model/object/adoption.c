@@ -1,9 +1,9 @@
 #include "model/object/adoption.h"
 
 #include "base/bytes.h"
-#include "encoding/json/json.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_slice.h"
+#include "src/model/encoding/json/json.h"
 
 static const struct {
     const struct model_kind_info *adopts;

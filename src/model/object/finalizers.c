@@ -3,9 +3,9 @@
 #include "base/bytes.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
 
 static struct model_deletion deletion_of(bool marked, const json_t *finalizers)
 {

@@ -4,9 +4,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "src/model/encoding/json/json.h"
 
 #define STEPS_MAX 6
 /* Only this many items of a list are searched for by name, because each search is linear. */

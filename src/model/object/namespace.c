@@ -4,10 +4,10 @@
 
 #include "base/json_list.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
+#include "src/model/encoding/json/json.h"
 
 const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT] = {
     MODEL_NAMESPACE_DEFAULT, "kube-node-lease", "kube-public", "kube-system"};

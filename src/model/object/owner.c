@@ -5,9 +5,9 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "src/model/encoding/json/json.h"
 
 const char *model_uid_format(const uint8_t uid[static 16], char text[static MODEL_UID_TEXT_BYTES])
 {

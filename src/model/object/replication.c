@@ -6,11 +6,11 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
 
 #define ID_TEXT_BYTES 17
 /* A volume needs this many revisions to leave a node and return: one that completes a move, and two

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
+#include "src/model/encoding/json/json.h"
 
 /* A pod's name is also its hostname, which has at most 63 characters (RFC 1123). */
 #define HOST_NAME_CHARS_MAX 63

@@ -8,9 +8,9 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
-#include "validation/formats.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/formats.h"
 
 static const char *skip(const char *text)
 {

@@ -7,11 +7,11 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "src/model/encoding/json/json.h"
 
 #define NODE_CHARS 16
 

@@ -8,7 +8,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"
-#include "validation/formats.h"
+#include "src/model/validation/formats.h"
 
 const char *model_status_key(const char *namespace_name, const char *uid,
                              char text[static MODEL_KEY_TEXT_BYTES_MAX])

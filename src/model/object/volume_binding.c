@@ -7,13 +7,13 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"
+#include "src/model/encoding/json/json.h"
 
 bool model_driver_is_external(const char *driver)
 {

@@ -4,11 +4,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/compose_settings.h"
 #include "model/units/timestamp.h"
+#include "src/model/kinds/common.h"
 
 /* Each refresh of a replica freezes the volume's pods for a moment, so very short intervals would
  * do more harm than good. */

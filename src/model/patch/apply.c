@@ -4,11 +4,11 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "encoding/json/json.h"
-#include "fields.h"
-#include "list_index.h"
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/patch/fields.h"
+#include "src/model/patch/list_index.h"
 
 static json_t *merge_value(json_t *live, json_t *config, const struct model_schema_field *field);
 

@@ -1,4 +1,4 @@
-#include "field_set.h"
+#include "src/model/patch/field_set.h"
 
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
+#include "src/model/encoding/json/json.h"
 
 #define SELF "."
 /* Maximum JSON values in a "k:" path element, which is a map with at most two keys. */

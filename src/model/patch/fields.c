@@ -1,4 +1,4 @@
-#include "fields.h"
+#include "src/model/patch/fields.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -6,11 +6,11 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "field_set.h"
-#include "list_index.h"
 #include "model/encoding/json_writer.h"
-#include "schema/tables.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/patch/field_set.h"
+#include "src/model/patch/list_index.h"
+#include "src/model/schema/tables.h"
 
 /* ---- The schema */
 

@@ -7,9 +7,9 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
+#include "src/model/encoding/json/json.h"
 
 /* Maximum JSON values that one patch may add, copy or move. Limited because each value is visited
  * to check the nesting depth. */

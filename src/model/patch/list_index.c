@@ -1,9 +1,9 @@
-#include "list_index.h"
+#include "src/model/patch/list_index.h"
 
 #include <string.h>
 
 #include "base/memory.h"
-#include "encoding/json/json.h"
+#include "src/model/encoding/json/json.h"
 
 /* Cost of one lookup, expressed as a number of bytes hashed. */
 #define ITEM_WORK_BYTES 64

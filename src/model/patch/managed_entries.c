@@ -1,4 +1,4 @@
-#include "managed_entries.h"
+#include "src/model/patch/managed_entries.h"
 
 #include <string.h>
 
@@ -6,11 +6,11 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "field_set.h"
-#include "fields.h"
 #include "model/encoding/json_field.h"
-#include "schema/tables.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/patch/field_set.h"
+#include "src/model/patch/fields.h"
+#include "src/model/schema/tables.h"
 
 #define FIELDS_TYPE     "FieldsV1"
 #define ANCIENT_CHANGES "ancient-changes"

@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_PATCH_MANAGED_ENTRIES_H
 #define SHOAL_MODEL_PATCH_MANAGED_ENTRIES_H
 
-#include "managed_view.h"
 #include "model/patch/managed_fields.h"
+#include "src/model/patch/managed_view.h"
 
 #define OPERATION_APPLY  "Apply"
 #define OPERATION_UPDATE "Update"

@@ -1,10 +1,10 @@
-#include "managed_versions.h"
+#include "src/model/patch/managed_versions.h"
 
 #include "base/json_foreach.h"
-#include "encoding/json/json.h"
-#include "field_set.h"
-#include "fields.h"
-#include "managed_entries.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/patch/field_set.h"
+#include "src/model/patch/fields.h"
+#include "src/model/patch/managed_entries.h"
 
 size_t managed_type_index(const struct managed_type *type)
 {

@@ -3,9 +3,9 @@
 #ifndef SHOAL_MODEL_PATCH_MANAGED_VERSIONS_H
 #define SHOAL_MODEL_PATCH_MANAGED_VERSIONS_H
 
-#include "managed_view.h"
 #include "model/custom/definition.h"
 #include "model/patch/managed_fields.h"
+#include "src/model/patch/managed_view.h"
 
 /* The current version, the legacy one, and those of a definition. */
 #define MANAGED_TYPES_MAX (2 + MODEL_VERSIONS_MAX)

@@ -1,17 +1,17 @@
-#include "managed_view.h"
+#include "src/model/patch/managed_view.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf_tables.h"
 #include "model/object/implied.h"
 #include "model/validation/status.h"
-#include "schema/tables.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
 
 /* ---- API versions */
 

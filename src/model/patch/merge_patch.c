@@ -8,10 +8,10 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "list_index.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/patch/list_index.h"
 
 #define DIRECTIVE     "$patch"
 #define RETAIN_KEYS   "$retainKeys"

@@ -1,4 +1,4 @@
-#include "condition.h"
+#include "src/model/pipeline/condition.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/text.h"
-#include "schema/tables.h"
+#include "src/model/schema/tables.h"
 
 /* ---- Numbers, without floating point so that all nodes agree */
 

@@ -6,11 +6,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "condition.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
-#include "references.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/pipeline/condition.h"
+#include "src/model/pipeline/references.h"
 
 static uint32_t values_count(const json_t *grid, size_t at)
 {

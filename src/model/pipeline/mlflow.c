@@ -5,10 +5,10 @@
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
 
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_GROWTH   4

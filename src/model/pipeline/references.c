@@ -1,4 +1,4 @@
-#include "references.h"
+#include "src/model/pipeline/references.h"
 
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "validation/checker.h"
+#include "src/model/validation/checker.h"
 
 #define PARAMETER "params."
 #define STEP      "steps."

@@ -7,13 +7,13 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "condition.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/pipeline/grid.h"
 #include "model/validation/suggest.h"
-#include "references.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/pipeline/condition.h"
+#include "src/model/pipeline/references.h"
 
 /* The default terminationMessagePath. */
 #define MESSAGE_PATH "/dev/termination-log"

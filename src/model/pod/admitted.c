@@ -7,13 +7,13 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/pod/scheduling.h"
+#include "src/model/encoding/json/json.h"
 
 #define MARK "shoal"
 

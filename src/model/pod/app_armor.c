@@ -1,4 +1,4 @@
-#include "app_armor.h"
+#include "src/model/pod/app_armor.h"
 
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
-#include "validation/checker.h"
+#include "src/model/validation/checker.h"
 
 #define APP_ARMOR_FIELD "securityContext.appArmorProfile"
 #define APP_ARMOR_LOCAL "localhost/"

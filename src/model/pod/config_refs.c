@@ -10,9 +10,9 @@
 #include "base/json_text.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/kind.h"
 #include "model/validation/name.h"
+#include "src/model/encoding/json/json.h"
 
 /* Each object in `configs` has two maps. STRINGS holds values that may be environment variables,
  * and BINARIES holds values that only files may use. */

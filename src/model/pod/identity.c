@@ -5,13 +5,13 @@
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "decode/template_tree.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/pod/admitted.h"
+#include "src/model/decode/template_tree.h"
+#include "src/model/encoding/json/json.h"
 
 bool model_workload_key(struct bytes text, struct model_key *ret_key)
 {

@@ -8,7 +8,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -18,6 +17,7 @@
 #include "model/pod/scheduling.h"
 #include "model/pod/sizes.h"
 #include "model/validation/canonical.h"
+#include "src/model/encoding/json/json.h"
 
 #define MARK "shoal"
 

@@ -7,7 +7,7 @@
 #include "base/tree.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/expand.h"
-#include "validation/formats.h"
+#include "src/model/validation/formats.h"
 
 #define SUB_PATH_BYTES_MAX 4095 /* PATH_MAX without the NUL. */
 /* Maximum keys that envFrom may supply to one container, including skipped and repeated keys. */

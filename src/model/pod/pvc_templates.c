@@ -1,14 +1,14 @@
-#include "pvc_templates.h"
+#include "src/model/pod/pvc_templates.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/kube/kubernetes.h"
+#include "src/model/encoding/json/json.h"
 
 const json_t *model_claim_templates(const json_t *object)
 {

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
@@ -12,7 +11,8 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
 #include "model/units/quantity.h"
-#include "validation/formats.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/validation/formats.h"
 
 #define SCORE_GUARANTEED  (-997)
 #define SCORE_BEST_EFFORT 1000

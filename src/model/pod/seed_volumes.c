@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/volume_type.h"
-#include "schema/tables.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 #define SEPARATORS ", "
 

@@ -2,12 +2,12 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
-#include "decode/template_tree.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/quantity.h"
-#include "schema/tables.h"
+#include "src/model/decode/template_tree.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
 
 static const char *const lists_with_sizes[] = {"initContainers", "containers"};
 

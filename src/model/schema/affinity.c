@@ -3,11 +3,11 @@
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/decode/workload.h"
-#include "tables.h"
-#include "validation/checker.h"
-#include "validation/formats.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* --- node affinity --- */
 

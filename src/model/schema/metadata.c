@@ -1,6 +1,6 @@
 /* Finds fields in a validation table. */
-#include "tables.h"
-#include "validation/checker.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* Cross-field validation of pod templates. */
 #include "base/pod_rules.h"
 #include "model/decode/workload.h"
-#include "tables.h"
-#include "validation/checker.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 void model_check_pod_security_context(struct model_checker *checker, json_t *object,
                                       const struct model_path *path)

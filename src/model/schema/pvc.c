@@ -3,14 +3,14 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/object/volume_attachment.h"
 #include "model/pod/volume_type.h"
 #include "model/units/quantity.h"
-#include "tables.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 static bool has_other_mode(const json_t *modes, const char *mode)
 {

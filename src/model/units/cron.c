@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "model/units/timestamp.h"
-#include "time_zones.h"
+#include "src/model/units/time_zones.h"
 
 #define HOUR_MINUTES 60
 #define DAY_MINUTES  ((uint64_t)24 * HOUR_MINUTES)

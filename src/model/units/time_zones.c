@@ -1,4 +1,4 @@
-#include "time_zones.h"
+#include "src/model/units/time_zones.h"
 
 #include <stdio.h>
 #include <string.h>

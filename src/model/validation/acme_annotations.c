@@ -1,4 +1,4 @@
-#include "acme_annotations.h"
+#include "src/model/validation/acme_annotations.h"
 
 #include <stdlib.h>
 #include <string.h>

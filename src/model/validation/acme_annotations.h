@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_VALIDATION_ACME_ANNOTATIONS_H
 #define SHOAL_MODEL_VALIDATION_ACME_ANNOTATIONS_H
 
-#include "checker.h"
+#include "src/model/validation/checker.h"
 
 /* `path` is that of the annotations. */
 void model_check_acme_annotations(struct model_checker *checker, const json_t *ingress,

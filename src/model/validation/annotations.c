@@ -7,10 +7,10 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "checker.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/suggest.h"
-#include "own_names.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/own_names.h"
 
 static bool is_at_level(const struct model_check_frame *frame, const struct model_own_level *level)
 {

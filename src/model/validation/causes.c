@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* Longer than any message, because messages quote at most MODEL_SHOWN_CHARS_MAX of the input. */
 #define MESSAGE_BYTES_MAX 4096

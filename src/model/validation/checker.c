@@ -1,13 +1,13 @@
-#include "checker.h"
+#include "src/model/validation/checker.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/json_foreach.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/schema/limits.h"
 #include "model/validation/suggest.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/formats.h"
 
 /* Validation stops after this many errors, because only a few are shown and suggestions are
  * expensive. */

@@ -9,7 +9,7 @@
 
 #include "model/encoding/yaml_reader.h"
 #include "model/load.h"
-#include "schema/tables.h"
+#include "src/model/schema/tables.h"
 
 /* An object that is being validated. */
 struct model_check_frame {

@@ -9,13 +9,13 @@
 #include "base/memory.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
-#include "schema/tables.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* --- environment --- */
 

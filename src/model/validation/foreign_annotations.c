@@ -1,4 +1,4 @@
-#include "foreign_annotations.h"
+#include "src/model/validation/foreign_annotations.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
 #define SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
 
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 /* Returns true if a known controller uses the annotation to authenticate or restrict clients. */
 bool model_foreign_annotation_protects(const char *key, const char *value);

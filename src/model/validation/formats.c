@@ -1,4 +1,4 @@
-#include "formats.h"
+#include "src/model/validation/formats.h"
 
 #include <string.h>
 #include <strings.h>

@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "formats.h"
 #include "model/pod/status.h"
+#include "src/model/validation/formats.h"
 
 #define TAG_CHARS_MAX 128
 

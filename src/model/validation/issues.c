@@ -1,7 +1,7 @@
 #include <stdarg.h>
 
 #include "base/memory.h"
-#include "checker.h"
+#include "src/model/validation/checker.h"
 
 /* Maximum issues stored for one file. */
 #define ISSUES_MAX 1000

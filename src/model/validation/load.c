@@ -5,16 +5,16 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "encoding/yaml/document.h"
-#include "formats.h"
-#include "kinds/removed_versions.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/limits.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/validation/canonical.h"
 #include "model/validation/suggest.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/document.h"
+#include "src/model/kinds/removed_versions.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* --- kind lookup --- */
 

@@ -1,4 +1,4 @@
-#include "own_names.h"
+#include "src/model/validation/own_names.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +7,6 @@
 #include "base/json_text.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
 #include "model/decode/ingress.h"
@@ -35,6 +32,9 @@
 #include "model/pod/user.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 #define PREFIX MODEL_OWN_PREFIX
 /* Enough for any 64-bit number. */

@@ -1,21 +1,21 @@
 /* Cross-field validation of pods, following the Kubernetes rules. */
 #include <string.h>
 
-#include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/defaults.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/scheduling.h"
 #include "model/pod/status.h"
 #include "model/schema/limits.h"
-#include "pod/pvc_templates.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/pod/pvc_templates.h"
+#include "src/model/validation/checker.h"
 
 static const char *const container_lists[] = {"initContainers", "containers"};
 

@@ -1,17 +1,17 @@
 /* Validates pod-level resources, resize policies and resizes, following the Kubernetes rules. */
 #include <string.h>
 
-#include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/qos.h"
 #include "model/pod/sizes.h"
 #include "model/pod/status.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 static const char *const sized_lists[] = {"initContainers", "containers"};
 static const char *const amount_lists[] = {"requests", "limits"};

@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "checker.h"
 #include "model/pod/process.h"
+#include "src/model/validation/checker.h"
 
 #define IP_CHARS_MAX  45 /* INET6_ADDRSTRLEN without the NUL. */
 #define UID_CHARS_MAX 36

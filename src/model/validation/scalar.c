@@ -6,11 +6,11 @@
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/units/quantity.h"
 #include "model/validation/suggest.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 const char *model_number_text(const json_t *json, char text[static 40])
 {

@@ -7,12 +7,12 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/encoding/protobuf_tables.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* ---- Merging. A field that is not listed is replaced as a whole. */
 

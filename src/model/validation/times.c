@@ -1,12 +1,12 @@
-#include "times.h"
+#include "src/model/validation/times.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/units/timestamp.h"
+#include "src/model/encoding/json/json.h"
 
 /* The calendar functions start in 1970. The calendar repeats every 400 years, so earlier dates are
  * computed five cycles later. */

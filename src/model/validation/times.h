@@ -3,8 +3,8 @@
 #ifndef SHOAL_MODEL_VALIDATION_TIMES_H
 #define SHOAL_MODEL_VALIDATION_TIMES_H
 
-#include "checker.h"
 #include "model/units/rfc3339.h"
+#include "src/model/validation/checker.h"
 
 /* The first and last second of the years 1 to 9999, counted from 1970. */
 #define MODEL_TIME_SECONDS_MIN INT64_C(-62135596800)

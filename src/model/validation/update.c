@@ -1,8 +1,8 @@
 /* Validates an update against the kind's rules for immutable fields. */
 #include "base/assert.h"
-#include "checker.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_slice.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
                        struct model_issues *issues)

@@ -3,10 +3,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
 #include "model/pod/volume_type.h"
-#include "schema/tables.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/schema/tables.h"
+#include "src/model/validation/checker.h"
 
 #define USERS_COUNT 65536
 

@@ -4,13 +4,13 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "checker.h"
-#include "encoding/json/json.h"
-#include "formats.h"
 #include "model/pod/downward_api.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "model/validation/suggest.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
 
 /* Reports an error unless exactly one of the NULL-terminated `names` is set. `if_none` are
  * the causes for the API if none is. */

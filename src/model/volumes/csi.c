@@ -9,11 +9,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "kinds/common.h"
 #include "model/pod/source_volume.h"
-#include "source.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/checker.h"
+#include "src/model/volumes/source.h"
 
 /* ---- Validation */
 

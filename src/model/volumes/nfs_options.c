@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "source.h"
+#include "src/model/volumes/source.h"
 
 enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
 

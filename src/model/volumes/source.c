@@ -1,14 +1,14 @@
-#include "source.h"
+#include "src/model/volumes/source.h"
 
 #include <string.h>
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/downward_api.h"
-#include "validation/checker.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
 
 #define SERVER_CHARS_MAX 253
 #define SERVER_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:"

@@ -3,7 +3,7 @@
 #define SHOAL_MODEL_VOLUMES_SOURCE_H
 
 #include "model/pod/volume_type.h"
-#include "schema/tables.h"
+#include "src/model/schema/tables.h"
 
 /* Checks the mountOptions of a PersistentVolume of a remote type. */
 void model_check_mount_options(struct model_checker *checker, const struct model_volume_type *type,

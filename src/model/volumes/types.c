@@ -4,13 +4,13 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "decode/value_sources.h"
-#include "encoding/json/json.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
-#include "source.h"
-#include "validation/checker.h"
-#include "validation/formats.h"
+#include "src/model/decode/value_sources.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/checker.h"
+#include "src/model/validation/formats.h"
+#include "src/model/volumes/source.h"
 
 /* ---- emptyDir */
 

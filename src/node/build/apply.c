@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apply.h"
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "src/node/build/apply.h"
 
 #define SPACE " \t\r\n"
 

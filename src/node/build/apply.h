@@ -2,7 +2,7 @@
 #ifndef SHOAL_BUILD_APPLY_H
 #define SHOAL_BUILD_APPLY_H
 
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 typedef int apply_verb(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error);

@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apply.h"
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
+#include "src/node/build/apply.h"
+#include "src/node/build/files.h"
 
 #define BIND   (1U << MOUNT_BIND)
 #define CACHE  (1U << MOUNT_CACHE)

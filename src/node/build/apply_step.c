@@ -1,11 +1,11 @@
 /* Plans the instructions that change files: WORKDIR, RUN, COPY and ADD. */
 #include <string.h>
 
-#include "apply.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "dockerfile/mode.h"
-#include "files.h"
+#include "src/node/build/apply.h"
+#include "src/node/build/files.h"
 
 int apply_absolute_path(struct applier *applier, const char *path, const char **ret_path,
                         struct error *error)

@@ -3,8 +3,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "image/source.h"
+#include "src/node/build/build_internal.h"
 
 /* Maximum size of a manifest or configuration, as in registries (image/source.h). */
 #define DOCUMENT_BYTES_MAX ((size_t)4 << 20)

@@ -10,11 +10,11 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "build/builder.h"
-#include "build_internal.h"
 #include "dirtree/dirtree.h"
 #include "image/namespace.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/build_internal.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
 #define ARENA_BYTES_MAX  (2 * DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))

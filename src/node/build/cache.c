@@ -6,8 +6,8 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "image/namespace.h"
+#include "src/node/build/build_internal.h"
 
 #define COMMENT "shoal.step " /* Prefix of the history comment that holds a layer's cache key. */
 

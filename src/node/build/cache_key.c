@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "files.h"
+#include "src/node/build/files.h"
 
 static void add_text(struct digest *digest, const char *text)
 {

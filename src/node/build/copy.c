@@ -8,9 +8,9 @@
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "dockerfile/mode.h"
-#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/files.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
 

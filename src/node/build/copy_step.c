@@ -7,9 +7,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/files.h"
 
 struct copying {
     struct build *build;

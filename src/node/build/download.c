@@ -4,9 +4,9 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "files.h"
 #include "http/client.h"
 #include "os/file.h"
+#include "src/node/build/files.h"
 
 #define REDIRECTS_MAX      10
 #define DOWNLOAD_BYTES_MAX ((uint64_t)64 << 30)

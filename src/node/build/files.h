@@ -3,7 +3,7 @@
 #ifndef SHOAL_BUILD_FILES_H
 #define SHOAL_BUILD_FILES_H
 
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 /* ---- paths.c */
 

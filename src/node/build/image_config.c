@@ -3,7 +3,7 @@
 #include "base/architecture.h"
 #include "base/buf.h"
 #include "base/json_text.h"
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 json_t *config_of_scratch(void)
 {

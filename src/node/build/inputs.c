@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "os/file.h"
+#include "src/node/build/files.h"
 
 #define SCRATCH "inputs"
 

@@ -5,7 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 void tree_fini(struct tree *tree)
 {

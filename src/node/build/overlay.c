@@ -6,9 +6,9 @@
 
 #include "base/buf.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
+#include "src/node/build/build_internal.h"
 
 #define MOUNTED_MAX 132 /* RUNTIME_LAYERS_MAX plus the directories added here. */
 

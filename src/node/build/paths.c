@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/files.h"
 
 #define LINKS_MAX 40 /* As in the kernel (path_resolution(7)). */
 

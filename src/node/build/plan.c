@@ -3,7 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "files.h"
+#include "src/node/build/files.h"
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

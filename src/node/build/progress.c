@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 #define SOURCE_BYTES_MAX 100
 

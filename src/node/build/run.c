@@ -13,11 +13,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "os/space.h"
-#include "run_mounts.h"
 #include "runtime/log.h"
 #include "runtime/runtime.h"
+#include "src/node/build/build_internal.h"
+#include "src/node/build/run_mounts.h"
 
 #define CONTAINER  "build"
 #define STOP_MS    2000

@@ -1,6 +1,6 @@
 /* Prepares the mounts of a RUN step. The runtime gets only host paths that are chosen here:
  * WORK/mounts/INDEX for secrets, scripts and copies of bind sources, and WORK/cache/DIGEST. */
-#include "run_mounts.h"
+#include "src/node/build/run_mounts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +11,9 @@
 
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/files.h"
 
 #define SCRATCH "mounts"
 /* The next build deletes a cache that has been unused for this long. */

@@ -2,8 +2,8 @@
 #ifndef SHOAL_BUILD_RUN_MOUNTS_H
 #define SHOAL_BUILD_RUN_MOUNTS_H
 
-#include "build_internal.h"
 #include "runtime/runtime.h"
+#include "src/node/build/build_internal.h"
 
 /* The volumes and mounts for a step's pod spec. */
 struct mounts {

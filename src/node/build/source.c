@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/build/files.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
 

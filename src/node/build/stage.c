@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "files.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "run_mounts.h"
+#include "src/node/build/files.h"
+#include "src/node/build/run_mounts.h"
 
 /* Creates an overlayfs upper directory with the owner and mode of the layer below. */
 static int create_upper(struct build *build, const struct tree *tree, char upper[static PATH_MAX],

@@ -6,7 +6,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "build_internal.h"
+#include "src/node/build/build_internal.h"
 
 #define STAGES_NEEDED_MAX 256
 

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "files.h"
 #include "os/file.h"
+#include "src/node/build/files.h"
 
 /* The runtime mounts these in every container. */
 static const char *const standard[] = {"/etc/hostname", "/etc/hosts", "/etc/resolv.conf",

@@ -9,8 +9,8 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "dockerfile/expand.h"
+#include "src/node/build/build_internal.h"
 
 #define VARIABLES_MAX 1024
 

@@ -10,9 +10,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "csi_internal.h"
 #include "pool/child.h"
-#include "records.h"
+#include "src/node/csi/csi_internal.h"
+#include "src/node/csi/records.h"
 
 /* The kubelet waits for up to 2 minutes, which a pod spends idle once its driver has recovered. */
 #define RETRY_MS_MIN 250

@@ -7,10 +7,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "csi_internal.h"
-#include "messages.h"
 #include "model/encoding/json_field.h"
-#include "records.h"
+#include "src/node/csi/csi_internal.h"
+#include "src/node/csi/messages.h"
+#include "src/node/csi/records.h"
 
 #define PLUGINS_MAX          64
 #define REGISTRATION_MS_MAX  30000 /* For each call. NodeGetInfo may query a cloud's API. */

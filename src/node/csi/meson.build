@@ -11,4 +11,3 @@ csi_lib = static_library('csi', files(
   include_directories: csi_inc, c_args: gnu_source,
   dependencies: [base_dep, os_dep, model_dep, dirtree_dep, grpc_dep, pool_dep, jansson_dep, sodium_dep])
 csi_dep = declare_dependency(link_with: csi_lib, include_directories: csi_inc, dependencies: [base_dep, jansson_dep, uv_dep])
-csi_private_dep = declare_dependency(include_directories: include_directories('.'))

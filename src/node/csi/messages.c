@@ -1,4 +1,4 @@
-#include "messages.h"
+#include "src/node/csi/messages.h"
 
 #include <stdio.h>
 #include <string.h>

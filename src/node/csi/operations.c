@@ -7,12 +7,12 @@
 #include "base/json_list.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "csi_internal.h"
-#include "messages.h"
 #include "model/encoding/json_field.h"
 #include "pool/child.h"
 #include "pool/pool.h"
-#include "records.h"
+#include "src/node/csi/csi_internal.h"
+#include "src/node/csi/messages.h"
+#include "src/node/csi/records.h"
 
 #define CALL_MS_MAX 120000 /* As in the kubelet. */
 

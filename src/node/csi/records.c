@@ -1,4 +1,4 @@
-#include "records.h"
+#include "src/node/csi/records.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -19,9 +19,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "csi/csi.h"
-#include "messages.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "src/node/csi/messages.h"
 
 #define PODS_DIR          "pods"
 #define POD_VOLUMES_DIR   "volumes/kubernetes.io~csi"

@@ -3,10 +3,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "csi_internal.h"
 #include "dirtree/dirtree.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "src/node/csi/csi_internal.h"
 
 bool csi_group_is_refused(int errnum)
 {

@@ -4,10 +4,10 @@
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "csi_internal.h"
-#include "messages.h"
 #include "model/encoding/json_field.h"
-#include "records.h"
+#include "src/node/csi/csi_internal.h"
+#include "src/node/csi/messages.h"
+#include "src/node/csi/records.h"
 
 /* Also bounds what accumulates while a driver does not unmount. */
 #define MOUNTS_MAX 4096

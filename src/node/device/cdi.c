@@ -10,10 +10,10 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
+#include "src/node/device/internal.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define FILES_MAX      64

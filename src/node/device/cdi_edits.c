@@ -13,8 +13,8 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "internal.h"
 #include "model/encoding/json_field.h"
+#include "src/node/device/internal.h"
 
 struct cdi_reader {
     struct arena *arena;

@@ -4,9 +4,9 @@
 
 #include "base/architecture.h"
 #include "base/text.h"
-#include "internal.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/device/internal.h"
 
 const char *device_copy_string(struct arena *arena, const char *text)
 {

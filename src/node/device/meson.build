@@ -16,4 +16,3 @@ device_lib = static_library('device', files(
   ),
   include_directories: device_inc, dependencies: [base_dep, os_dep, model_dep, grpc_dep, runtime_dep, jansson_dep], c_args: gnu_source)
 device_dep = declare_dependency(link_with: device_lib, include_directories: device_inc, dependencies: [base_dep, runtime_dep, uv_dep, jansson_dep])
-device_private_dep = declare_dependency(include_directories: include_directories('.'))

@@ -1,5 +1,5 @@
 /* Offers each whole NVIDIA GPU as a device, without the NVIDIA Container Toolkit. */
-#include "internal.h"
+#include "src/node/device/internal.h"
 
 #define MINOR_CONTROL 255
 #define MINOR_MODESET 254

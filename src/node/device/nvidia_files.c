@@ -12,7 +12,7 @@
 #include "base/architecture.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "internal.h"
+#include "src/node/device/internal.h"
 
 /* A directory of the host whose files are added to `edits`. */
 struct driver_dir {

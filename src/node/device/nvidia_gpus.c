@@ -11,9 +11,9 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "internal.h"
 #include "os/file.h"
 #include "os/program.h"
+#include "src/node/device/internal.h"
 
 #define MAJOR_DEFAULT    195 /* From the kernel's Documentation/admin-guide/devices.txt. */
 #define TEXT_BYTES_MAX   8192

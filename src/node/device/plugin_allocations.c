@@ -4,10 +4,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "internal.h"
 #include "model/encoding/protobuf.h"
-#include "plugin_messages.h"
-#include "plugins_internal.h"
+#include "src/node/device/internal.h"
+#include "src/node/device/plugin_messages.h"
+#include "src/node/device/plugins_internal.h"
 
 #define ALLOCATION_RETRY_MS 5000
 

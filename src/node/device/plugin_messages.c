@@ -1,4 +1,4 @@
-#include "plugin_messages.h"
+#include "src/node/device/plugin_messages.h"
 
 #include <limits.h>
 #include <string.h>
@@ -7,10 +7,10 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "internal.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"
 #include "model/object/status_register.h"
+#include "src/node/device/internal.h"
 
 #define API_VERSION           "v1beta1"
 #define DEVICE_ID_CHARS_MAX   128

@@ -9,10 +9,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "internal.h"
 #include "os/file.h"
-#include "plugin_messages.h"
-#include "plugins_internal.h"
+#include "src/node/device/internal.h"
+#include "src/node/device/plugin_messages.h"
+#include "src/node/device/plugins_internal.h"
 
 #define REGISTRATION_SOCKET "kubelet.sock"
 /* Lists the resources, one on each line. Without it, discovery would offer a plugin's devices under

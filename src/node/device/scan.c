@@ -1,4 +1,4 @@
-#include "internal.h"
+#include "src/node/device/internal.h"
 
 #define PROBLEMS_BYTES_MAX 4096
 

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "internal.h"
+#include "src/node/device/internal.h"
 
 const char *device_format(struct device_table *table, const char *format, ...)
 {

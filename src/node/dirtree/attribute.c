@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <sys/xattr.h>
 
-#include "open.h"
 #include "os/file.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 struct aliasing {
     const char *from, *to;

@@ -7,9 +7,9 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "open.h"
 #include "os/file.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 #define SUM_BLOCK_BYTES ((size_t)64 << 10)
 #define SUM_DEPTH_MAX   256 /* The names of deeper directories are left out of paths. */

@@ -6,11 +6,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
-#include "extents.h"
-#include "open.h"
 #include "os/file.h"
 #include "os/space.h"
-#include "walk.h"
+#include "src/node/dirtree/extents.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 #define FILE_BYTES_MIN ((off_t)1 << 20)
 /* Files are judged and rewritten in aligned ranges of this size, so that a compaction that is

@@ -1,14 +1,14 @@
-#include "contents.h"
+#include "src/node/dirtree/contents.h"
 
 #include <endian.h>
 
 #include "base/hash.h"
-#include "extents.h"
-#include "index.h"
-#include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "settle.h"
+#include "src/node/dirtree/extents.h"
+#include "src/node/dirtree/index.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/settle.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* File times come from a clock that advances only every 10 ms at worst. */

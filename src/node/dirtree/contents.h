@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "dirtree/delta.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 /* One pass over a tree. */
 struct reading {

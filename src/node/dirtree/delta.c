@@ -3,10 +3,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "match.h"
-#include "open.h"
 #include "os/file.h"
-#include "spool.h"
+#include "src/node/dirtree/match.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/spool.h"
 
 struct delta;
 

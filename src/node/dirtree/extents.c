@@ -1,4 +1,4 @@
-#include "extents.h"
+#include "src/node/dirtree/extents.h"
 
 #include <endian.h>
 #include <linux/btrfs.h>

@@ -1,6 +1,6 @@
 /* Loads an index. It may come from another node or be left over from a power loss, so the loader
  * checks everything that the accessors rely on. */
-#include "index.h"
+#include "src/node/dirtree/index.h"
 
 #include <endian.h>
 #include <errno.h>

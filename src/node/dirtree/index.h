@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 #include "dirtree/delta.h"
-#include "record.h"
-#include "scratch.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/dirtree/scratch.h"
 
 /* One name. Nodes are numbered in the order of the walk. Node 0 is the top directory, so 0 also
  * serves as "no node" for anything else. */

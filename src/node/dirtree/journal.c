@@ -6,10 +6,10 @@
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
-#include "open.h"
 #include "os/file.h"
-#include "receive.h"
-#include "spool.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/receive.h"
+#include "src/node/dirtree/spool.h"
 
 /* The first pass sets all metadata on one of these in the spool. A size, attribute or time that
  * this file system cannot store then fails the delta while the tree is still intact. */

@@ -1,4 +1,4 @@
-#include "match.h"
+#include "src/node/dirtree/match.h"
 
 #include <string.h>
 #include <sys/stat.h>

@@ -2,7 +2,7 @@
 #ifndef SHOAL_DIRTREE_MATCH_H
 #define SHOAL_DIRTREE_MATCH_H
 
-#include "index.h"
+#include "src/node/dirtree/index.h"
 
 /* The relation of a node to the other tree. */
 struct relation {

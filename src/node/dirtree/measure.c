@@ -1,7 +1,7 @@
 #include "dirtree/dirtree.h"
-#include "open.h"
 #include "os/clock.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 /* Adds an entry's size. A hard-linked file is visited once per link, so each visit adds its size
  * divided by the link count. */

@@ -26,5 +26,3 @@ dirtree_lib = static_library('dirtree', files(
   ), include_directories: dirtree_inc, dependencies: [base_dep, os_dep],
   c_args: gnu_source)
 dirtree_dep = declare_dependency(link_with: dirtree_lib, include_directories: dirtree_inc, dependencies: [base_dep, os_dep])
-# Exposes the walker, the safe opening of files and the records of a stream to the repository module.
-dirtree_private_dep = declare_dependency(include_directories: '.')

@@ -4,10 +4,10 @@
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
-#include "mirror_internal.h"
-#include "open.h"
 #include "os/file.h"
-#include "walk.h"
+#include "src/node/dirtree/mirror_internal.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 TREE_GENERATE_BY(mirror_entries, mirror_entry, by_inode,
                  (a->inode > b->inode) - (a->inode < b->inode))

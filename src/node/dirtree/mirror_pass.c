@@ -7,14 +7,14 @@
 #include <sys/ioctl.h>
 
 #include "base/text.h"
-#include "mirror_internal.h"
-#include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "record.h"
-#include "settle.h"
-#include "update.h"
-#include "walk.h"
+#include "src/node/dirtree/mirror_internal.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/dirtree/settle.h"
+#include "src/node/dirtree/update.h"
+#include "src/node/dirtree/walk.h"
 
 #define ID_BYTES 40
 

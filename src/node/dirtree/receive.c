@@ -1,7 +1,7 @@
 /* Creates a directory tree from a stream of records. A stream cannot write outside the tree,
  * because the receiver never reuses an existing name and enters only directories that it
  * created. */
-#include "receive.h"
+#include "src/node/dirtree/receive.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -9,9 +9,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "open.h"
 #include "os/file.h"
 #include "os/space.h"
+#include "src/node/dirtree/open.h"
 
 /* Bytes written between two checks of the free space. */
 #define CHECK_BYTES ((uint64_t)4 << 20)

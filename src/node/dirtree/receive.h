@@ -3,7 +3,7 @@
 #define SHOAL_DIRTREE_RECEIVE_H
 
 #include "os/space.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 #define INODE_BYTES 4096 /* Disk space assumed for each entry. */
 

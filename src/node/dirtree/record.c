@@ -1,4 +1,4 @@
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 #include <endian.h>
 #include <errno.h>

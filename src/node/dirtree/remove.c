@@ -17,9 +17,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/dirtree/open.h"
 
 /* chattr(1) flags that block removal. Immutable and append-only prevent unlinking. Project
  * inheritance prevents renaming into the directory (EXDEV). */

@@ -1,4 +1,4 @@
-#include "scratch.h"
+#include "src/node/dirtree/scratch.h"
 
 #include <errno.h>
 #include <sys/mman.h>

@@ -6,10 +6,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "contents.h"
-#include "open.h"
 #include "os/clock.h"
-#include "walk.h"
+#include "src/node/dirtree/contents.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 /* The hash of an inode, in two parts that are added for the digest. */
 struct hashes {

@@ -1,8 +1,8 @@
 #include <errno.h>
 
 #include "dirtree/dirtree.h"
-#include "open.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 struct group_change {
     gid_t group;

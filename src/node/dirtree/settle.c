@@ -1,4 +1,4 @@
-#include "settle.h"
+#include "src/node/dirtree/settle.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* Receives a delta into a spool directory. */
-#include "spool.h"
+#include "src/node/dirtree/spool.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "os/file.h"
-#include "receive.h"
+#include "src/node/dirtree/receive.h"
 
 static int create_file(int spool_fd, const char *name, struct error *error)
 {

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 
 #include "dirtree/delta.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 /* The contents of a spool directory. */
 #define SPOOL_STAGE   "stage"

@@ -1,8 +1,8 @@
 #include <errno.h>
 
 #include "dirtree/dirtree.h"
-#include "open.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/walk.h"
 
 static bool reset(void *context, int dir_fd, const char *name, const struct stat *status)
 {

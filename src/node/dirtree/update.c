@@ -1,6 +1,6 @@
 /* Files are compared with pread(2). A mapping would be faster, but raises SIGBUS if a container
  * truncates the file. */
-#include "update.h"
+#include "src/node/dirtree/update.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -13,7 +13,7 @@
 #include "os/file.h"
 #include "os/space.h"
 #include "os/thread.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
 
 #define BLOCK_BYTES 4096
 /* The least data that is worth starting a thread for. */

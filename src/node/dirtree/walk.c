@@ -1,6 +1,6 @@
 /* Walks a tree with only one directory open. Before it enters a subdirectory, it saves the parent's
  * identity and read position. To return, it opens ".." and resumes at that position. */
-#include "walk.h"
+#include "src/node/dirtree/walk.h"
 
 #include <dirent.h>
 #include <limits.h>
@@ -8,9 +8,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/dirtree/open.h"
 
 /* Maximum directory depth. Real trees stay below it: at one block per level, the directories alone
  * would take 256 MiB. */

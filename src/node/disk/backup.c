@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 int copy_to(MDB_env *env, const char *part, struct error *error)
 {

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 struct header {
     uint32_t value_bytes;

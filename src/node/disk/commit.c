@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "base/bytes.h"
-#include "disk_internal.h"
 #include "os/space.h"
+#include "src/node/disk/disk_internal.h"
 
 static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)
 {

@@ -11,8 +11,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/salvage.h"
-#include "disk_internal.h"
 #include "os/file.h"
+#include "src/node/disk/disk_internal.h"
 
 const char *disk_table_name(enum disk_table table)
 {

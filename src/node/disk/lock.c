@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 /* How long to wait for an exiting owner, whose threads may block on a busy disk for seconds. */
 #define EXIT_WAIT_MS_MAX  10000

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 static int begin(struct disk *disk, MDB_txn **ret_txn, struct error *error)
 {

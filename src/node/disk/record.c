@@ -3,7 +3,7 @@
 
 #include "base/big_endian.h"
 #include "base/hash.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 /* Later formats have other checksums, so a valid record proves that a higher number is damage. */
 #define FORMAT_SEED ((uint64_t)(DISK_FORMAT - 5) << 32)

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "disk_internal.h"
 #include "os/space.h"
+#include "src/node/disk/disk_internal.h"
 
 /* Maximum disk space to reserve. This is enough for months of deletions, which need only a few
  * hundred bytes each because old pages are reused. */

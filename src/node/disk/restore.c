@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "disk_internal.h"
+#include "src/node/disk/disk_internal.h"
 
 struct paths {
     char state[PATH_BYTES_MAX + 16];

@@ -7,8 +7,8 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "disk_internal.h"
 #include "os/file.h"
+#include "src/node/disk/disk_internal.h"
 
 #define LOSSES_BYTES_MAX ((size_t)64 << 10) /* For each table. */
 

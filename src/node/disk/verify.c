@@ -10,9 +10,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "disk_internal.h"
 #include "os/file.h"
-#include "pages.h"
+#include "src/node/disk/disk_internal.h"
+#include "src/node/disk/pages.h"
 
 /* Pseudo table numbers for LMDB's own trees, which have no checksums. */
 #define FREE_LIST DISK_TABLES_COUNT

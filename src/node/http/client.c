@@ -4,10 +4,10 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "connection.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "os/clock.h"
+#include "src/node/http/connection.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 

@@ -1,4 +1,4 @@
-#include "connection.h"
+#include "src/node/http/connection.h"
 
 #include <errno.h>
 #include <netinet/in.h>

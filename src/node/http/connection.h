@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 #include "http/client.h"
-#include "proxy.h"
+#include "src/node/http/proxy.h"
 
 #define LOOKUP_ADDRESSES_MAX 16
 

@@ -3,9 +3,9 @@
 #include <netinet/in.h>
 #include <poll.h>
 
-#include "connection.h"
 #include "os/sockaddr.h"
 #include "resolver/channel.h"
+#include "src/node/http/connection.h"
 
 #define LOOKUP_MS_MAX 10000
 #define LOOKUP_TRY_MS 2000

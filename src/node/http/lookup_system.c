@@ -3,8 +3,8 @@
 #include <netdb.h>
 
 #include "base/array.h"
-#include "connection.h"
 #include "os/sockaddr.h"
+#include "src/node/http/connection.h"
 
 int lookup(const char *host, const struct wait_limits *wait_limits,
            struct address addresses[static LOOKUP_ADDRESSES_MAX], size_t *ret_count,

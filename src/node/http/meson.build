@@ -16,5 +16,3 @@ http_lib = static_library('http',
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
 http_dep = declare_dependency(link_with: http_lib, include_directories: http_inc,
   dependencies: http_deps)
-# Exposes the internal headers to tests.
-http_private_dep = declare_dependency(include_directories: '.')

@@ -1,4 +1,4 @@
-#include "proxy.h"
+#include "src/node/http/proxy.h"
 
 #include <stdio.h>
 #include <stdlib.h>

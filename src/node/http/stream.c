@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connection.h"
 #include "os/platform.h"
+#include "src/node/http/connection.h"
 
 struct http_stream {
     struct conn conn;

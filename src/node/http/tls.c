@@ -8,8 +8,8 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connection.h"
-#include "roots.h"
+#include "src/node/http/connection.h"
+#include "src/node/http/roots.h"
 
 /* The CA bundle paths of common distributions, as in Go's crypto/x509. */
 static const char *const roots_files[] = {

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "os/thread.h"
-#include "ring.h"
+#include "src/node/image/ring.h"
 
 /* Without SHA instructions, hashing is the slowest part of a load, so a thread hashes large inputs.
  * That thread owns `context` while `ring` is set. */

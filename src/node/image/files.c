@@ -1,4 +1,4 @@
-#include "files.h"
+#include "src/node/image/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

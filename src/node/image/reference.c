@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "string_list.h"
+#include "src/node/image/string_list.h"
 
 #define DOMAIN_DEFAULT "docker.io"
 #define TAG_DEFAULT    "latest"

@@ -1,4 +1,4 @@
-#include "ring.h"
+#include "src/node/image/ring.h"
 
 #include <pthread.h>
 

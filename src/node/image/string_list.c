@@ -1,4 +1,4 @@
-#include "string_list.h"
+#include "src/node/image/string_list.h"
 
 #include <stdarg.h>
 #include <stdio.h>

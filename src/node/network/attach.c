@@ -15,7 +15,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 #define POD_INTERFACE "eth0"
 

@@ -6,7 +6,7 @@
 
 #include "base/big_endian.h"
 #include "base/integer.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static const uint8_t mapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 

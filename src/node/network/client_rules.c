@@ -6,8 +6,8 @@
 #include <linux/netfilter_ipv4.h>
 
 #include "base/text.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 /* ---- Affinity. These rules make client IP affinity expire. A new client is assigned to a
  * random group, until it has opened no connection for the timeout. The rules in service_rules.c

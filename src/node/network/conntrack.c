@@ -21,7 +21,7 @@
 #include "base/memory.h"
 #include "network/holding.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* CTA_FILTER_ORIG_FLAGS bits that filter a conntrack dump (the kernel's
  * net/netfilter/nf_internals.h, since Linux 5.8). */

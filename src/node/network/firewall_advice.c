@@ -10,9 +10,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "nft.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 /* ---- Finding the firewalls */
 

@@ -1,6 +1,6 @@
 /* Detects from nftables counters whether a host firewall blocks outgoing pod traffic. */
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Pods count as blocked if this many packets tried to leave and none did. */
 #define TRIED_MIN 3

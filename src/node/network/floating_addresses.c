@@ -15,7 +15,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 #define LABEL_SUFFIX ":f"
 

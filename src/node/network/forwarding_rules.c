@@ -23,8 +23,8 @@
 #include <netlink/route/route.h>
 
 #include "base/text.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 #define TABLE_NAME_BYTES (IFNAMSIZ + 16)
 /* Used to look up the default route. The address is reserved for documentation (RFC 5737). */

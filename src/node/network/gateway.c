@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static int create(struct podnet *podnet, struct error *error)
 {

@@ -16,7 +16,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "network/holding.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Far from the low numbers that other programs use. Agents that share a host take one each. */
 #define QUEUE_NUMBER_FIRST  21320

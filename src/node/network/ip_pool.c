@@ -1,4 +1,4 @@
-#include "ip_pool.h"
+#include "src/node/network/ip_pool.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

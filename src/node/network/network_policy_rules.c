@@ -27,8 +27,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 #define TABLE_NAME_BYTES (IFNAMSIZ + 16)
 #define NAME_BYTES       32

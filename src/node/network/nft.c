@@ -1,5 +1,5 @@
 /* Builds and commits nf_tables batches of tables, chains, sets and counters. */
-#include "nft.h"
+#include "src/node/network/nft.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "nft_internal.h"
+#include "src/node/network/nft_internal.h"
 
 /* Maximum size of one message. A rule with a dozen expressions needs about half. */
 #define MESSAGE_BYTES_MAX 4096

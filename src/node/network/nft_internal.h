@@ -2,7 +2,7 @@
 #ifndef SHOAL_NETWORK_NFT_INTERNAL_H
 #define SHOAL_NETWORK_NFT_INTERNAL_H
 
-#include "nft.h"
+#include "src/node/network/nft.h"
 
 /* Begin and end an NFT_MSG_* message. Add its attributes in between. */
 void nft_begin(struct nft *nft, int type, int flags);

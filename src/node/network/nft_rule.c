@@ -13,7 +13,7 @@
 #include <netlink/msg.h>
 
 #include "base/assert.h"
-#include "nft_internal.h"
+#include "src/node/network/nft_internal.h"
 
 #define REG_COUNT 16u
 /* Scratch register for matches that load and compare a value themselves. */

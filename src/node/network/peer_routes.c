@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "network/paths.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 struct next_hop {
     int index;    /* 0 if there is no route. */

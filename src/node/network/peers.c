@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static uint32_t last_of(const struct podnet_peer *peer)
 {

@@ -47,8 +47,8 @@
 #include "base/array.h"
 #include "base/compare.h"
 #include "base/memory.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 #define LOOPBACK_NETWORK     0x7f000000u
 #define LOOPBACK_PREFIX_BITS 8

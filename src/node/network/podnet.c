@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static int check(const struct podnet_config *config, const char *name, struct error *error)
 {

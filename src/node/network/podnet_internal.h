@@ -10,11 +10,11 @@
 #include <net/if.h>
 #include <netlink/netlink.h>
 
-#include "ip_pool.h"
 #include "network/floating_addresses.h"
 #include "network/path_finder.h"
 #include "network/podnet.h"
-#include "ports/port_table.h"
+#include "src/node/network/ip_pool.h"
+#include "src/node/network/ports/port_table.h"
 
 #define PODNET_ROUTE_TABLE 254 /* The kernel's main routing table. */
 /* The rtm_protocol that marks our routes. It is not assigned in rt_protos. */

@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "network/paths.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static int open_thread_netns(void)
 {

@@ -19,7 +19,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Fits one nf_tables or link message with all its attributes. */
 #define MESSAGE_BYTES_MAX 32768

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Routes with a shorter prefix count as default routes, because VPNs split the default into
  * 0.0.0.0/1 and 128.0.0.0/1. */

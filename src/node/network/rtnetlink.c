@@ -11,7 +11,7 @@
 #include <netlink/route/route.h>
 
 #include "base/assert.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Maximum wait for a carrier. The kernel processes carrier changes at least once per second. */
 #define CARRIER_MS_MAX 1500

@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 /* ---- Buckets */
 

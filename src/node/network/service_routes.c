@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/compare.h"
 #include "base/memory.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 bool podnet_is_in_service_range(const struct podnet *podnet, uint32_t ip)
 {

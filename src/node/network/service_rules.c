@@ -44,8 +44,8 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "network/holding.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 #define LOOPBACK_NETWORK 0x7f000000u
 /* Bucket keys that mean "any host address". No Service has either IP. */

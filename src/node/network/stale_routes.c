@@ -4,7 +4,7 @@
 
 #include <netlink/route/route.h>
 
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Returns true for routes to current peers, and for routes without a next hop. */
 static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)

@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 static int write_setting(const char *path, const char *value, struct error *error)
 {

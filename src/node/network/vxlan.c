@@ -10,7 +10,7 @@
 #include <netlink/route/neighbour.h>
 
 #include "base/assert.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 #define VXLAN_NETWORK_ID 7600
 

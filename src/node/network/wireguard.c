@@ -1,7 +1,7 @@
 /* WireGuard tunnel to other nodes: one device, with one peer and pod subnet per node. The private
  * key exists only in the kernel and this process, and a restarted agent reads it from the device.
  * The kernel rotates session keys every two minutes. Uses generic netlink (linux/wireguard.h). */
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 #include <stdio.h>
 #include <string.h>

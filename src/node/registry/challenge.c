@@ -1,4 +1,4 @@
-#include "challenge.h"
+#include "src/node/registry/challenge.h"
 
 #include <ctype.h>
 #include <string.h>

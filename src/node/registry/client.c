@@ -1,4 +1,4 @@
-#include "client.h"
+#include "src/node/registry/client.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "endpoint.h"
+#include "src/node/registry/endpoint.h"
 
 /* The manifest types that `image_store_pull` supports. */
 #define MANIFEST_HEADERS                                                                           \

@@ -2,7 +2,7 @@
 #ifndef SHOAL_REGISTRY_CLIENT_H
 #define SHOAL_REGISTRY_CLIENT_H
 
-#include "config.h"
+#include "src/node/registry/config.h"
 #include "worker/worker.h"
 
 /* An address appears once per matching credential. */

@@ -1,4 +1,4 @@
-#include "config.h"
+#include "src/node/registry/config.h"
 
 #include <jansson.h>
 #include <stdio.h>

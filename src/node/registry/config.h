@@ -15,10 +15,10 @@
 #include <stddef.h>
 
 #include "base/error.h"
-#include "credentials.h"
 #include "http/tls.h"
 #include "http1/url.h"
 #include "registry/registry.h"
+#include "src/node/registry/credentials.h"
 
 #define CONFIG_ENDPOINTS_MAX 8
 

@@ -1,4 +1,4 @@
-#include "credentials.h"
+#include "src/node/registry/credentials.h"
 
 #include <fnmatch.h>
 #include <openssl/evp.h>

@@ -1,4 +1,4 @@
-#include "endpoint.h"
+#include "src/node/registry/endpoint.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -5,8 +5,8 @@
 
 #include <pthread.h>
 
-#include "config.h"
 #include "http/client.h"
+#include "src/node/registry/config.h"
 
 struct endpoint {
     struct http_url url; /* Its path is the API prefix, such as "/v2". */

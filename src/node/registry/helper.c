@@ -1,4 +1,4 @@
-#include "helper.h"
+#include "src/node/registry/helper.h"
 
 #include <stdio.h>
 #include <stdlib.h>

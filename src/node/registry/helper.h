@@ -2,7 +2,7 @@
 #ifndef SHOAL_REGISTRY_HELPER_H
 #define SHOAL_REGISTRY_HELPER_H
 
-#include "config.h"
+#include "src/node/registry/config.h"
 
 /* Adds the login that the node's helper has for `authority`, if any. `is_listed` means that
  * registries.yaml has that address. */

@@ -14,5 +14,3 @@ registry_lib = static_library('registry',
   c_args: gnu_source)
 registry_dep = declare_dependency(link_with: registry_lib, include_directories: registry_inc,
   dependencies: [base_dep, model_dep, image_dep, http_dep, jansson_dep, crypto_dep])
-# Exposes the internal headers to tests and the fuzz harness.
-registry_private_dep = declare_dependency(include_directories: '.')

@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "endpoint.h"
 #include "image/digest.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "src/node/registry/endpoint.h"
 
 #define MANIFEST_TYPE_DEFAULT "application/vnd.oci.image.manifest.v1+json"
 #define MEDIA_TYPE_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789./+-"

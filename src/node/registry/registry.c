@@ -9,11 +9,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
-#include "helper.h"
 #include "image/digest.h"
 #include "image/shared_digest.h"
 #include "os/file.h"
+#include "src/node/registry/client.h"
+#include "src/node/registry/helper.h"
 
 struct registry {
     struct worker_process worker;

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "challenge.h"
-#include "endpoint.h"
+#include "src/node/registry/challenge.h"
+#include "src/node/registry/endpoint.h"
 
 #define RESPONSE_BYTES_MAX ((size_t)256 << 10)
 

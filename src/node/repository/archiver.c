@@ -1,18 +1,18 @@
-#include "archiver.h"
+#include "src/node/repository/archiver.h"
 
 #include <sys/xattr.h>
 
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "chunker.h"
-#include "format/rfc3339.h"
-#include "format/tree.h"
-#include "links.h"
-#include "open.h"
 #include "os/file.h"
-#include "record.h"
-#include "walk.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/dirtree/walk.h"
+#include "src/node/repository/chunker.h"
+#include "src/node/repository/format/rfc3339.h"
+#include "src/node/repository/format/tree.h"
+#include "src/node/repository/links.h"
 
 /* The blob lists of hard-linked files are remembered up to this size, so that each is read once. */
 #define LINK_NOTES_BYTES_MAX ((size_t)32 << 20)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_REPOSITORY_ARCHIVER_H
 #define SHOAL_REPOSITORY_ARCHIVER_H
 
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 /* Adds the blobs to `store` without flushing it, and counts the files in `result`. `parent` may be
  * NULL. */

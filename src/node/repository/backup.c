@@ -1,9 +1,9 @@
 /* Stores a snapshot: first the packs, then the index, and last the snapshot's own file. */
-#include "archiver.h"
 #include "base/bytes.h"
 #include "base/utf8.h"
 #include "os/clock.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/repository/archiver.h"
 
 static int check_options(const struct repository_backup_options *options, struct error *error)
 {

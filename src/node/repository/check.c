@@ -3,7 +3,7 @@
  * A damaged pack leaves the index, but stays in the storage until a prune finds all snapshots
  * complete. If the damage was only in what the server returned, a later check takes it back. */
 #include "base/bytes.h"
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 struct check {
     struct blob_store store;

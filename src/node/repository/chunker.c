@@ -1,11 +1,11 @@
-#include "chunker.h"
+#include "src/node/repository/chunker.h"
 
 #include <errno.h>
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "format/json_scan.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/repository/format/json_scan.h"
 
 /* Its list of blobs takes a quarter of the largest tree. */
 #define FILE_BYTES_MAX ((uint64_t)4 << 40)

@@ -4,7 +4,7 @@
 #ifndef SHOAL_REPOSITORY_CHUNKER_H
 #define SHOAL_REPOSITORY_CHUNKER_H
 
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 /* A zeroed struct with `store` set is ready. */
 struct chunker {

@@ -1,4 +1,4 @@
-#include "files.h"
+#include "src/node/repository/files.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,9 +3,9 @@
 #ifndef SHOAL_REPOSITORY_FILES_H
 #define SHOAL_REPOSITORY_FILES_H
 
-#include "format/codec.h"
 #include "repository/repository.h"
-#include "storage/backend.h"
+#include "src/node/repository/format/codec.h"
+#include "src/node/repository/storage/backend.h"
 
 #define STORED_PACKS_MAX 1000000
 

@@ -1,4 +1,4 @@
-#include "links.h"
+#include "src/node/repository/links.h"
 
 #include "base/memory.h"
 

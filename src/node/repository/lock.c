@@ -14,11 +14,11 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "files.h"
-#include "format/json_scan.h"
-#include "format/rfc3339.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/repository/files.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/rfc3339.h"
 
 /* Both are restic's values. */
 #define STALE_MINUTES 30

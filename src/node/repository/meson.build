@@ -31,7 +31,7 @@ repository_lib = static_library('repository', combine ? units : files(
     'storage/s3_xml.c',
     'storage/storage.c',
   ),
-  include_directories: repository_inc, dependencies: [repository_libraries, dirtree_private_dep],
+  include_directories: repository_inc, dependencies: [repository_libraries],
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
 repository_dep = declare_dependency(link_with: repository_lib, include_directories: repository_inc, dependencies: [base_dep, os_dep])
 # Exposes the internal headers to tests.

@@ -1,4 +1,4 @@
-#include "origin.h"
+#include "src/node/repository/origin.h"
 
 #include <stdio.h>
 

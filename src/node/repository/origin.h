@@ -2,9 +2,9 @@
 #ifndef SHOAL_REPOSITORY_ORIGIN_H
 #define SHOAL_REPOSITORY_ORIGIN_H
 
-#include "blobs/store.h"
-#include "format/json_scan.h"
-#include "format/tree.h"
+#include "src/node/repository/blobs/store.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/tree.h"
 
 /* An entry of a snapshot, with what is needed to read below it. */
 struct origin {

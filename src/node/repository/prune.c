@@ -6,7 +6,7 @@
  * 4. Write a new index, and delete the old one.
  * 5. Delete the packs that left the index. */
 #include "base/bytes.h"
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 /* Each backup adds an index file and up to two small packs. They are merged beyond these counts. */
 #define SMALL_PACK_BYTES  (PACK_TARGET_BYTES / 16)

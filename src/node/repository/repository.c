@@ -6,9 +6,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
-#include "format/json_scan.h"
-#include "format/key_file.h"
+#include "src/node/repository/files.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/key_file.h"
 
 #define FORMAT_VERSION 2
 /* An irreducible polynomial, which restic needs in order to add backups of its own. */

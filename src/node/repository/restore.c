@@ -6,9 +6,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "dirtree/stream.h"
-#include "links.h"
-#include "origin.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/repository/links.h"
+#include "src/node/repository/origin.h"
 
 #define PLAN_BYTES ((size_t)4 << 20) /* Planning pauses at this size of metadata. */
 #define DEPTH_MAX  65537             /* What the walker of a backup can reach. */

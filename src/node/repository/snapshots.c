@@ -8,10 +8,10 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
-#include "format/json_scan.h"
-#include "format/rfc3339.h"
 #include "os/clock.h"
+#include "src/node/repository/files.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/rfc3339.h"
 
 int snapshot_parse_id(const char *text, struct id *ret_id, struct error *error)
 {

@@ -17,19 +17,19 @@
 #include <bsd/sys/tree.h>
 #include <uv.h>
 
-#include "cgroup/groups.h"
-#include "common/arena.h"
-#include "common/deadline.h"
-#include "common/worker.h"
-#include "metrics/history.h"
-#include "metrics/meter.h"
-#include "pod/pod_store.h"
-#include "pod/record.h"
-#include "policy/backoff.h"
-#include "policy/evict.h"
-#include "policy/probe_count.h"
 #include "runtime/runtime.h"
-#include "shim_client/client.h"
+#include "src/node/runtime/cgroup/groups.h"
+#include "src/node/runtime/common/arena.h"
+#include "src/node/runtime/common/deadline.h"
+#include "src/node/runtime/common/worker.h"
+#include "src/node/runtime/metrics/history.h"
+#include "src/node/runtime/metrics/meter.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/pod/record.h"
+#include "src/node/runtime/policy/backoff.h"
+#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/policy/probe_count.h"
+#include "src/node/runtime/shim_client/client.h"
 
 /* Timeout from START_CONTAINER to execve(); allows for slow disks. */
 #define RUNTIME_START_MS_MAX      120000

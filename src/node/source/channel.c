@@ -1,4 +1,4 @@
-#include "channel.h"
+#include "src/node/source/channel.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/thread.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 static void add_authorization(const struct source *source, const struct http_url *url,
                               struct buf *headers)

@@ -8,7 +8,7 @@
 #include "base/minmax.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 #define MD5_CHARS 32
 /* An attempt that gets this far does not count toward the limit of retries. */

@@ -9,7 +9,7 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 #define COMMIT_CHARS 40
 

@@ -11,7 +11,7 @@
 #include "image/digest.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 /* ---- Patterns */
 

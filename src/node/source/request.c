@@ -11,7 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
 #include "repository/s3.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 #define REDIRECTS_MAX 10
 /* The pauses between attempts total 7.5 s, which bridges a restart of the server. */

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "repository/s3.h"
-#include "source_internal.h"
+#include "src/node/source/source_internal.h"
 
 #define TOKEN_BYTES_MAX 2000
 

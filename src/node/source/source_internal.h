@@ -1,8 +1,8 @@
 #ifndef SHOAL_SOURCE_INTERNAL_H
 #define SHOAL_SOURCE_INTERNAL_H
 
-#include "channel.h"
 #include "http/client.h"
+#include "src/node/source/channel.h"
 
 #define SOURCE_REGION_BYTES 64
 #define SOURCE_ETAG_BYTES   200

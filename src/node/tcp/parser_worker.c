@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "query_internal.h"
+#include "src/node/tcp/query_internal.h"
 #include "tls/session.h"
 
 struct tcp_response {

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "query_internal.h"
+#include "src/node/tcp/query_internal.h"
 
 /* One worker per namespace outlasts the default period of a probe. The others serve a burst. */
 #define KEPT_IDLE_MS  20000

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "query_internal.h"
+#include "src/node/tcp/query_internal.h"
 #include "tcp/stream.h"
 
 #define SENT_BYTES_MAX (2 * PACKET_BYTES_MAX)

@@ -8,9 +8,9 @@
 
 #include <netinet/tcp.h>
 
-#include "connection_internal.h"
-#include "net_internal.h"
 #include "os/sockaddr.h"
+#include "src/node/transport/connection_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* Maximum connections accepted per event loop iteration, about 1 ms of work. libuv itself has no
  * limit. */

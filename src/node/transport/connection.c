@@ -1,5 +1,5 @@
 /* The lifecycle of a connection: connecting, timeouts and closing. */
-#include "connection.h"
+#include "src/node/transport/connection.h"
 
 #include <inttypes.h>
 #include <netinet/tcp.h>
@@ -8,11 +8,11 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connection_internal.h"
-#include "net_internal.h"
 #include "os/clock.h"
 #include "os/sockaddr.h"
 #include "seal/random.h"
+#include "src/node/transport/connection_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* Keeps packets within 1,280 bytes, which nearly every path carries (RFC 8200 5). A path with a
  * small MTU may send no ICMP errors, and a node must join before it can probe the path. */

@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connection_internal.h"
-#include "net_internal.h"
 #include "pool/pool.h"
+#include "src/node/transport/connection_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* A tunnel first carries this much, so that ordinary requests never wait for a thread. */
 #define CARRIED_BYTES_MIN ((uint64_t)8 << 20)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_TRANSPORT_CONNECTION_INTERNAL_H
 #define SHOAL_TRANSPORT_CONNECTION_INTERNAL_H
 
-#include "connection.h"
+#include "src/node/transport/connection.h"
 
 /* connection.c. For an accepted connection, the caller must still set the socket and address. */
 struct connection *connection_new(struct net *net, bool outgoing);

@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "base/assert.h"
-#include "connection_internal.h"
-#include "net_internal.h"
+#include "src/node/transport/connection_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* Sets TCP_USER_TIMEOUT (tcp(7)) on a gossip connection, where only a dead peer stops reading.
  * Tunnels must not use it, because their readers may pause for an hour, which would trigger the

@@ -1,8 +1,8 @@
 /* Seals and writes outgoing data on a connection. */
 #include "base/assert.h"
 #include "base/memory.h"
-#include "connection_internal.h"
-#include "net_internal.h"
+#include "src/node/transport/connection_internal.h"
+#include "src/node/transport/net_internal.h"
 
 static void on_write_done(uv_write_t *request, int status)
 {

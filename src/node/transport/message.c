@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "net_internal.h"
 #include "os/sockaddr.h"
+#include "src/node/transport/net_internal.h"
 
 /* A message queued until its connection opens. */
 struct waiting {

@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "net_internal.h"
 #include "os/sockaddr.h"
 #include "seal/random.h"
+#include "src/node/transport/net_internal.h"
 
 /* Maximum attempts to pick a free port. A port that is free for UDP may be in use for TCP. */
 #define PORT_ATTEMPTS_MAX 16

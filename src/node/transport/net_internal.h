@@ -4,7 +4,7 @@
 
 #include <sys/queue.h>
 
-#include "connection.h"
+#include "src/node/transport/connection.h"
 #include "transport/net.h"
 #include "transport/tunnel.h"
 

@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/integer.h"
-#include "net_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* Offsets in the IPv4 header (RFC 791 3.1), which starts at SKF_NET_OFF. */
 #define VERSION_OFFSET ((uint32_t)SKF_NET_OFF)

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "net_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* How long queued data may take to be sent after `net_tunnel_close`. */
 #define LINGER_MS 5000

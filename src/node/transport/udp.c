@@ -11,8 +11,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "net_internal.h"
 #include "os/sockaddr.h"
+#include "src/node/transport/net_internal.h"
 
 #define BATCH_COUNT 32
 /* Batches per wakeup, so that timers and streams are not starved. */

@@ -1,6 +1,6 @@
 /* Watch connections. A node keeps an idle connection open to a peer, and takes its closing as a
  * sign that the peer has failed. */
-#include "net_internal.h"
+#include "src/node/transport/net_internal.h"
 
 /* Keepalive interval. It is long, because datagrams detect failures and keepalives only clean up
  * connections to vanished hosts. */

@@ -7,8 +7,8 @@
 
 #include "base/text.h"
 #include "dirtree/mirror.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 #define PATH_BYTES 64
 

@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 #include "volume/captures.h"
 
 #define PASSES_MAX 3

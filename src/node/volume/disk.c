@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "os/file.h"
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 #define SPARE            "spare"
 #define SPARE_FILE_BYTES ((uint64_t)16 << 10)

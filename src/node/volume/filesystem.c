@@ -11,8 +11,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 #define UNFINISHED  DATA ".new"
 #define LINK_PREFIX "/" FILESYSTEMS "/"

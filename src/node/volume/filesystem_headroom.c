@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 /* For what pods write between two steps. */
 #define SLACK_BYTES    (64 * MIB)

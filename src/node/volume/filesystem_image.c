@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
 #include "os/program.h"
+#include "src/node/volume/filesystem_internal.h"
 
 #define PATH_BYTES   64
 #define LOOP_PREFIX  "/dev/loop"

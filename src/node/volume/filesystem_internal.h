@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 
 #include "os/space.h"
+#include "src/node/volume/volume_internal.h"
 #include "volume/filesystem.h"
-#include "volume_internal.h"
 
 #define FILESYSTEMS  ".filesystems"
 #define FS_IMAGE     "btrfs.img"

@@ -1,8 +1,8 @@
 /* Decides how large a dedicated file system is. */
 #include <errno.h>
 
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 /* A file system that grows with its data keeps this much free, or an eighth of its size. */
 #define SPARE_BYTES_MIN (1024 * MIB)

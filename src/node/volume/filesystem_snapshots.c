@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "filesystem_internal.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 #define SETTLE_MS_MAX  10000
 #define SETTLE_POLL_MS 50

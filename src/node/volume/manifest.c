@@ -10,7 +10,7 @@
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 uint64_t volume_decode_id(const json_t *json)
 {

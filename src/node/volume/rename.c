@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 /* Bounds the search for a free name. */
 #define OLD_COPIES_MAX 10000

@@ -10,7 +10,7 @@
 #include "dirtree/stream.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "replica_internal.h"
+#include "src/node/volume/replica_internal.h"
 #include "volume/trash.h"
 
 /* How long the early copy of a move or a record without data is kept without being used. */

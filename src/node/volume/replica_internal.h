@@ -2,7 +2,7 @@
 #ifndef SHOAL_VOLUME_REPLICA_INTERNAL_H
 #define SHOAL_VOLUME_REPLICA_INTERNAL_H
 
-#include "filesystem_internal.h"
+#include "src/node/volume/filesystem_internal.h"
 #include "volume/delta.h"
 #include "volume/replica.h"
 

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/file.h"
-#include "replica_internal.h"
+#include "src/node/volume/replica_internal.h"
 #include "volume/receipt.h"
 
 #define LOCK_POLL_US 10000

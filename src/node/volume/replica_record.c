@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
-#include "replica_internal.h"
+#include "src/node/volume/replica_internal.h"
 
 #define RECORD_BYTES_MAX 2048
 

@@ -12,7 +12,7 @@
 #include "dirtree/delta.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 #define INDEXES "indexes"
 /* An index that is this old belongs to a peer that no longer asks for deltas. */

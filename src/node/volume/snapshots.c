@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "os/file.h"
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 #define LIST           "list"
 #define LIST_BYTES_MAX ((size_t)1 << 20)

@@ -1,6 +1,6 @@
 #include "volume/state.h"
 
-#include "volume_internal.h"
+#include "src/node/volume/volume_internal.h"
 
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {

@@ -10,8 +10,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 /* The proof in a trash entry is a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
  * block, so the trash also works on a full disk. */

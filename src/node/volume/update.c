@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/file.h"
-#include "replica_internal.h"
+#include "src/node/volume/replica_internal.h"
 
 /* A recorded time that is further in the future came from a wrong clock, and is ignored. */
 #define CLOCK_SKEW_MS_MAX 60000

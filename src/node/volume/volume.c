@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "filesystem_internal.h"
 #include "os/file.h"
+#include "src/node/volume/filesystem_internal.h"
 
 /* Name of the file that marks the volume creation records as incomplete. It is not a valid volume
  * name. */

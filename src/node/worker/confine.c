@@ -19,7 +19,7 @@
 
 #include "base/array.h"
 #include "os/file.h"
-#include "worker_internal.h"
+#include "src/node/worker/worker_internal.h"
 
 #define WORKER_ID        64209 /* The user and group. The proxies have the two before it. */
 #define MEMORY_BYTES_MAX ((rlim_t)4 << 30) /* Address space, of which a thread reserves 72 MiB. */

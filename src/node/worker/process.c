@@ -12,7 +12,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "worker_internal.h"
+#include "src/node/worker/worker_internal.h"
 
 #define VARIABLES_MAX 16
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "worker_internal.h"
+#include "src/node/worker/worker_internal.h"
 
 static int if_open(int fd)
 {

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY         "ingresses.networking.k8s.io/default/canary"
 #define STEPS       "10:3s, 30:3s, 60"

@@ -1,4 +1,4 @@
-#include "contents.h"
+#include "src/sim/checks/contents.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
-#include "workloads/http_client.h"
+#include "src/sim/workloads/http_client.h"
 
 #define COMPARED_NODES_MAX 3
 #define RESPONSE_MS        10

@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Compares the items of a list with those in `contents`, which starts as an empty JSON object, and
  * adds the new ones. `list` may be NULL. */

@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 #include "model/decode/workload.h"
-#include "scenario/apps.h"
-#include "sim_internal.h"
+#include "src/sim/scenario/apps.h"
+#include "src/sim/sim_internal.h"
 
 bool workload_settled(struct core *core, const char *key, char *reason)
 {

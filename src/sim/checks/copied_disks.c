@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "shoal/identity.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The check runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2

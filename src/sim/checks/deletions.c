@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define SEEDS_CHECKED 2 /* The check takes a minute of virtual time. */
 #define ROUNDS_COUNT  2

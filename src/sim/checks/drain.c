@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "service/service.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The check takes 10 s of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 4

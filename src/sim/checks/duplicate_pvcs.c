@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The check takes 30 s of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2

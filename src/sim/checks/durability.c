@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "shoal/volume_moves.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* A requested deletion, acknowledged or not. */
 struct sim_deletion {

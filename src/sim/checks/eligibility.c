@@ -1,4 +1,4 @@
-#include "eligibility.h"
+#include "src/sim/checks/eligibility.h"
 
 #include <stdio.h>
 #include <stdlib.h>

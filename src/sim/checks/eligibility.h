@@ -4,7 +4,7 @@
 #ifndef SHOAL_SIM_ELIGIBILITY_H
 #define SHOAL_SIM_ELIGIBILITY_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Returns the template of a workload or Pod as a new reference. */
 json_t *sim_template_parse(struct bytes body);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "race.h"
+#include "src/sim/checks/race.h"
 
 #define BUDGET_NAMESPACE "budgeted"
 #define BUDGET_WORKLOAD  "deployments.apps/" BUDGET_NAMESPACE "/e"

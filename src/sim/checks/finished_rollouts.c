@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define SAMPLE_MS 1000
 

@@ -8,7 +8,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The check partitions the cluster twice, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED     4

@@ -4,7 +4,7 @@
  * node starts a UID that it knows to be running elsewhere, or lists a UID twice. Within MEET_MS of
  * the moment when both nodes have both assignments, one pod has another name and UID. The other one
  * keeps the name, the UID and the labels of the Pending pod. */
-#include "identity.h"
+#include "src/sim/checks/identity.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "race.h"
+#include "src/sim/checks/race.h"
 
 #define IDENTITY_NAMESPACE "pending"
 #define IDENTITY_PODS      "/api/v1/namespaces/" IDENTITY_NAMESPACE "/pods"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_CHECKS_IDENTITY_H
 #define SHOAL_SIM_CHECKS_IDENTITY_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 void identity_pod_started(struct sim *sim, const struct sim_node *node,
                           const struct wire_assignment *assignment);

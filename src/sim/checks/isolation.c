@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define ALONE_MS 30000
 

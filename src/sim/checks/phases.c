@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "workloads/informer.h"
+#include "src/sim/workloads/informer.h"
 
 #define TICK_MS 200
 /* The mean number of ticks between lists. */

@@ -1,8 +1,8 @@
 /* Checks every pod start. Invariant 1: the pods' requests fit the node's allocatable resources.
  * Invariant 8: the assignment is on disk, and its template is not obsolete. Invariant 12: the pod
  * is eligible for the node, in that node's view. */
-#include "eligibility.h"
-#include "identity.h"
+#include "src/sim/checks/eligibility.h"
+#include "src/sim/checks/identity.h"
 
 void check_starts_free(struct sim_node *node)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define LOW  "deployments.apps/default/low"
 #define HIGH "deployments.apps/default/high"

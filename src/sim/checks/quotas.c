@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "race.h"
 #include "shoal/coordinator.h"
+#include "src/sim/checks/race.h"
 
 #define QUOTA_NAMESPACE     "limited"
 #define QUOTA_NAMESPACE_KEY "namespaces//" QUOTA_NAMESPACE

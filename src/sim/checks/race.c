@@ -1,4 +1,4 @@
-#include "race.h"
+#include "src/sim/checks/race.h"
 
 #include <stdio.h>
 #include <sys/param.h>

@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_RACE_H
 #define SHOAL_SIM_RACE_H
 
-#include "workloads/http_client.h"
+#include "src/sim/workloads/http_client.h"
 
 #define RACE_CLIENTS_MAX 4
 

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 TREE_GENERATE_BY_ARRAY(sim_uids, sim_uid, link, uid)
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "sim_internal.h"
-#include "successors.h"
+#include "src/sim/checks/successors.h"
+#include "src/sim/sim_internal.h"
 
 struct placement {
     uint64_t workload_hash;

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/object/volume.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define RESERVATION_SEEDS 2
 #define RIVALS_COUNT      5

@@ -8,7 +8,7 @@
 #include "model/decode/workload.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define DEADLINE_SECONDS 10
 /* Time to wait until the previous template's rollout is recorded as complete. */

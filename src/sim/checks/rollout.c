@@ -16,7 +16,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define ROLLOUTS 2
 /* Largest cluster checked. In larger ones, counting all pods would dominate the run time. */

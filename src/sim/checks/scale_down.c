@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "race.h"
+#include "src/sim/checks/race.h"
 
 #define SHRINK_NAMESPACE "shrinking"
 #define SHRINK_REPLICAS  6

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "model/decode/workload.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 struct ready_slots {
     bool ready[1024];

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "service/service.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 static void apply(struct sim *sim, struct sim_node *node, const char *key, const char *body)
 {

@@ -2,8 +2,8 @@
  * are slow, and agents restart. No pod that has a lease may be stopped, no running node may be
  * declared dead, and leases must still be granted. Invariant 45 covers the CronJob's runs. */
 #include "base/hash.h"
-#include "scenario/stats.h"
-#include "workloads/replicas.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/workloads/replicas.h"
 
 /* A commit has two flushes, of up to 2 s each. */
 #define COMMIT_MS_MAX 4000

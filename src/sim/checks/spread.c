@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "eligibility.h"
+#include "src/sim/checks/eligibility.h"
 
 static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[static 16])
 {

@@ -1,13 +1,13 @@
 /* The check covers the plain case: the failed node ran one replica of a workload without placement
  * constraints, the predicted nodes did not fill up with its other pods, and they did not all learn
  * of the failure late. */
-#include "successors.h"
+#include "src/sim/checks/successors.h"
 
 #include <string.h>
 
 #include "base/memory.h"
-#include "eligibility.h"
 #include "shoal/successors.h"
+#include "src/sim/checks/eligibility.h"
 
 /* All predictions together take O(slots * nodes^2). */
 #define NODES_MAX 100

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_CHECKS_SUCCESSORS_H
 #define SHOAL_SIM_CHECKS_SUCCESSORS_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 struct sim_forecast;
 

@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define DEPLOYMENT_KEY "deployments.apps/default/t"
 #define TOLERATED_MS   60000

@@ -11,10 +11,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "contents.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "workloads/informer.h"
+#include "src/sim/checks/contents.h"
+#include "src/sim/workloads/informer.h"
 
 #define CONFIG_MAPS "/api/v1/namespaces/default/configmaps"
 #define KEY_PREFIX  "configmaps/default/watched-"

@@ -10,7 +10,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The check runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2

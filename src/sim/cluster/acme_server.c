@@ -1,4 +1,4 @@
-#include "acme_server.h"
+#include "src/sim/cluster/acme_server.h"
 
 #include <inttypes.h>
 #include <stdio.h>

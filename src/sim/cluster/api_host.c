@@ -1,6 +1,6 @@
 /* Implements `struct api_host` in virtual time. It has no logs, images, volumes or keys, so
  * simulated clients must not request them. */
-#include "api_host.h"
+#include "src/sim/cluster/api_host.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include "api/host/node.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "connections.h"
+#include "src/sim/cluster/connections.h"
 
 /* The API reads the clock between units of work. On a slow CPU, this many units cost as much as one
  * step of the core. */

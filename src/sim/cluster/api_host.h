@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_API_HOST_H
 #define SHOAL_SIM_API_HOST_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Creates the API of an agent whose core has started. */
 void sim_api_start(struct sim *sim, struct sim_node *node);

@@ -1,9 +1,9 @@
-#include "connections.h"
+#include "src/sim/cluster/connections.h"
 
 #include "api/api.h"
-#include "api_host.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/sim/cluster/api_host.h"
 
 #define RETRANSMIT_MS 200
 /* Time until a node gives up on a peer that it cannot reach: while connecting, and later. */

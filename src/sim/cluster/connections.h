@@ -4,7 +4,7 @@
 #define SHOAL_SIM_CONNECTIONS_H
 
 #include "api/host/peers.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Connects root on the node's own host to its API. The result is valid until `on_closed` or
  * `sim_connection_close`. `on_writable` is never called. */

@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "checks/contents.h"
-#include "sim_internal.h"
+#include "src/sim/checks/contents.h"
+#include "src/sim/sim_internal.h"
 
 static int compare_records(const struct sim_record *a, const struct sim_record *b)
 {

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "acme_server.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "sim_internal.h"
+#include "src/sim/cluster/acme_server.h"
+#include "src/sim/sim_internal.h"
 
 #define API_PORT 6443
 

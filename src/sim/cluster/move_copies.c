@@ -1,7 +1,7 @@
 /* What the agents do with the data of a volume that moves: the two copies, and the source's receipt
  * (proto/placement.md 11). Checks that neither destroys data that is needed (invariant 174). */
 #include "base/assert.h"
-#include "workloads/replicas.h"
+#include "src/sim/workloads/replicas.h"
 
 /* The last copy begins once the source agrees. It then ends without the source, because the
  * destination still has to verify and store the data. */

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define LATENCY_MIN_MS 0
 #define LATENCY_MAX_MS 3

@@ -3,19 +3,19 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "api_host.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "checks/contents.h"
-#include "connections.h"
-#include "edits/edits.h"
-#include "queue/queue.h"
-#include "scenario/absences.h"
-#include "scenario/stats.h"
-#include "scenario/turnover.h"
-#include "sim_internal.h"
-#include "workloads/replicas.h"
+#include "src/sim/checks/contents.h"
+#include "src/sim/cluster/api_host.h"
+#include "src/sim/cluster/connections.h"
+#include "src/sim/edits/edits.h"
+#include "src/sim/queue/queue.h"
+#include "src/sim/scenario/absences.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/scenario/turnover.h"
+#include "src/sim/sim_internal.h"
+#include "src/sim/workloads/replicas.h"
 
 /* In large clusters, a node batches the changes to its Service table for this long. */
 #define SERVICES_BATCH_MS        500

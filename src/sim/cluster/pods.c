@@ -4,13 +4,13 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "checks/eligibility.h"
-#include "edits/edits.h"
 #include "model/encoding/json_field.h"
-#include "scenario/apps.h"
-#include "scenario/stats.h"
-#include "sim_internal.h"
-#include "workloads/gangs.h"
+#include "src/sim/checks/eligibility.h"
+#include "src/sim/edits/edits.h"
+#include "src/sim/scenario/apps.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/sim_internal.h"
+#include "src/sim/workloads/gangs.h"
 
 TREE_GENERATE_BY_ARRAY(sim_pods, sim_pod, link, uid)
 

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "workloads/replicas.h"
+#include "src/sim/workloads/replicas.h"
 
 /* How long a transfer from an unreachable node takes to fail. */
 #define HANG_MS 20000

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define EDITED_COUNT       4
 #define EDIT_TEMPLATES_MAX 64

@@ -6,11 +6,11 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "checks/eligibility.h"
-#include "edits.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "workloads/http_client.h"
+#include "src/sim/checks/eligibility.h"
+#include "src/sim/edits/edits.h"
+#include "src/sim/workloads/http_client.h"
 
 #define LIST_MS_MAX 30000
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
-#include "edits.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "src/sim/edits/edits.h"
 
 /* More than any edited workload has. */
 #define REPORTED_SLOTS 16

@@ -4,10 +4,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "edits.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "scenario/stats.h"
+#include "src/sim/edits/edits.h"
+#include "src/sim/scenario/stats.h"
 
 /* The pods have settled if none starts or stops for this long. It exceeds the 30 s after which a
  * node tries again to spread replicas. */

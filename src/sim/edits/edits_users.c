@@ -4,8 +4,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "checks/eligibility.h"
-#include "edits.h"
+#include "src/sim/checks/eligibility.h"
+#include "src/sim/edits/edits.h"
 
 #define DEPLOYMENT_REPLICAS_MAX  6
 #define STATEFULSET_REPLICAS_MAX 4

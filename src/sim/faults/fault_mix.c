@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 static const char *const names[SIM_FAULTS_COUNT] = {
     [SIM_FAULT_LOSS] = "loss",

@@ -1,6 +1,6 @@
 /* Injects faults at times drawn from the seed. */
 #include "base/assert.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The kinds from here on have their own generator (slowdowns.c). */
 #define KINDS_COUNT SIM_FAULT_SLOW_CPU

@@ -3,7 +3,7 @@
  * invariants must still hold. */
 #include <string.h>
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Upper bound on an honest member's incarnation number, which grows by only 1 per accusation or
  * update. */

@@ -1,6 +1,6 @@
 /* Makes the CPU or the disk of a node slow for a while. Unlike a paused node, a slow one keeps
  * responding, but late, and works through a backlog. */
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Each kind is injected at one in this many fault times. */
 #define RARITY     12

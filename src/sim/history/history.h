@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_HISTORY_H
 #define SHOAL_SIM_HISTORY_H
 
-#include "workloads/http_client.h"
+#include "src/sim/workloads/http_client.h"
 
 #define HISTORY_PATH    "/apis/example.com/v1/namespaces/default/registers"
 #define HISTORY_CLIENTS 3 /* Per node. */

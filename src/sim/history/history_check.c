@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "history.h"
 #include "model/encoding/json_field.h"
+#include "src/sim/history/history.h"
 
 static const char *const verb_names[HISTORY_VERBS_COUNT] = {"creation", "update", "status update",
                                                             "deletion", "apply"};

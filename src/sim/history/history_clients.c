@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "history.h"
 #include "model/encoding/json_field.h"
 #include "shoal/majority.h"
+#include "src/sim/history/history.h"
 
 #define PAUSE_MS_MAX 500
 /* All clients try to create the same name during one such period. */

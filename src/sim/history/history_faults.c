@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "history.h"
 #include "shoal/majority.h"
 #include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
+#include "src/sim/history/history.h"
 
 #define TICK_MS      2
 #define FAULT_MS_MAX 12000

@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_QUEUE_H
 #define SHOAL_SIM_QUEUE_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define QUEUE_NODES_MAX     8
 #define QUEUE_WORKLOADS_MAX 1024

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "queue.h"
+#include "src/sim/queue/queue.h"
 
 /* If a proposer fails, the last of eight nodes has its turn after 4.6 s. */
 #define IDLE_S_MAX 5

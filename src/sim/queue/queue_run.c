@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "queue.h"
+#include "src/sim/queue/queue.h"
 
 #define RUN_MS_MAX 12000
 /* The time for the nodes to restart and to agree after the faults. */

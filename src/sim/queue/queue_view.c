@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "queue.h"
+#include "src/sim/queue/queue.h"
 
 /* A node batches updates for less than this before it reconciles: of a workload, of a member. */
 #define UPDATE_BATCH_MS 10

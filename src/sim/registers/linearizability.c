@@ -1,4 +1,4 @@
-#include "linearizability.h"
+#include "src/sim/registers/linearizability.h"
 
 #include <string.h>
 

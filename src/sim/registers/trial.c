@@ -1,4 +1,4 @@
-#include "trial.h"
+#include "src/sim/registers/trial.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "trial_internal.h"
+#include "src/sim/registers/trial_internal.h"
 
 /* Time to wait after the last fault, so that 5 s leases expire, operations time out and backoffs
  * end. */

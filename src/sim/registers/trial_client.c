@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "trial_internal.h"
+#include "src/sim/registers/trial_internal.h"
 
 #define KEY_PLAIN 0
 #define KEY_LEASE 1

@@ -3,9 +3,9 @@
 #define SHOAL_SIM_REGISTERS_TRIAL_INTERNAL_H
 
 #include "base/prng.h"
-#include "linearizability.h"
 #include "register/register.h"
-#include "trial.h"
+#include "src/sim/registers/linearizability.h"
+#include "src/sim/registers/trial.h"
 
 #define TRIAL_NODES_MAX   9
 #define TRIAL_CLIENTS_MAX 6

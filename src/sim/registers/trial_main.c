@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "trial.h"
+#include "src/sim/registers/trial.h"
 
 static const char usage[] =
     "Usage: shoal-sim --registers [--seed S] [--histories COUNT] [--trace] [--quiet]\n\n"

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "trial_internal.h"
+#include "src/sim/registers/trial_internal.h"
 
 static struct bytes copy_bytes(struct bytes bytes)
 {

@@ -4,7 +4,7 @@
  * Invariant 30: a deleted object never reappears, and vanishes from the returning node.
  * Invariant 31: a replacement node learns of the same deletions.
  * Invariant 32: an object that was never deleted ends up on every node. */
-#include "absences.h"
+#include "src/sim/scenario/absences.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_SCENARIO_ABSENCES_H
 #define SHOAL_SIM_SCENARIO_ABSENCES_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define ABSENCES_NODES_MIN 3
 

@@ -1,4 +1,4 @@
-#include "apps.h"
+#include "src/sim/scenario/apps.h"
 
 #include <stdio.h>
 #include <string.h>

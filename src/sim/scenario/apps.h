@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_SCENARIO_APPS_H
 #define SHOAL_SIM_SCENARIO_APPS_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define APPS_MAX 2000
 

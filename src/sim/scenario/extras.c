@@ -1,8 +1,8 @@
-#include "extras.h"
+#include "src/sim/scenario/extras.h"
 
-#include "apps.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "src/sim/scenario/apps.h"
 
 /* Numbers of the workloads that are deleted, and that have a node selector. */
 #define DELETED   1

@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_SCENARIO_EXTRAS_H
 #define SHOAL_SIM_SCENARIO_EXTRAS_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 void extras_create(struct sim *sim);
 /* Deletes a Deployment, and starts more Jobs and the register clients. */

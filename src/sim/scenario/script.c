@@ -1,4 +1,4 @@
-#include "script.h"
+#include "src/sim/scenario/script.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "absences.h"
-#include "apps.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "stats.h"
-#include "turnover.h"
+#include "src/sim/scenario/absences.h"
+#include "src/sim/scenario/apps.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/scenario/turnover.h"
 
 #define LINE_BYTES_MAX 512
 #define WORDS_MAX      64

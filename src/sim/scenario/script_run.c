@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "absences.h"
-#include "apps.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "extras.h"
-#include "script.h"
-#include "stats.h"
-#include "turnover.h"
+#include "src/sim/scenario/absences.h"
+#include "src/sim/scenario/apps.h"
+#include "src/sim/scenario/extras.h"
+#include "src/sim/scenario/script.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/scenario/turnover.h"
 
 #define POLL_MS 10
 /* Comparing the state of all nodes takes quadratic time, so large clusters do it less often. */

@@ -1,4 +1,4 @@
-#include "stats.h"
+#include "src/sim/scenario/stats.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_SCENARIO_STATS_H
 #define SHOAL_SIM_SCENARIO_STATS_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define STATS_UPDATES_MAX 4096
 #define STATS_SAMPLE_MS   100

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "stats.h"
+#include "src/sim/scenario/stats.h"
 
 #define WIDTH  860.0
 #define HEIGHT 260.0

@@ -5,7 +5,7 @@
  * Invariant 151: a node that is gone counts nowhere, and each name belongs to one Node.
  * Invariant 152: a removed node that returns is a member again.
  * Invariant 153: a node that is gone does not block a key rotation. */
-#include "turnover.h"
+#include "src/sim/scenario/turnover.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_SCENARIO_TURNOVER_H
 #define SHOAL_SIM_SCENARIO_TURNOVER_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* Two nodes stay while a third is replaced, and two addresses are spare. */
 #define TURNOVER_NODES_MIN 5

@@ -16,7 +16,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "shoal/successors.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define CONFIGURATION "mutatingwebhookconfigurations.admissionregistration.k8s.io//inject"
 #define KEY           "deployments.apps/default/injected"

@@ -9,8 +9,8 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
-#include "checks/eligibility.h"
 #include "model/encoding/json_field.h"
+#include "src/sim/checks/eligibility.h"
 
 #define PREFIX      "deployments.apps/default/"
 #define ZONES_COUNT 3

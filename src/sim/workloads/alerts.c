@@ -11,7 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/alerts.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define RECEIVER_KEY ALERTS_RECEIVER_PREFIX "hook"
 #define LASTING_KEY  "namespace/shop/lasting"

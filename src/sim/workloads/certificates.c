@@ -9,11 +9,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/acme_server.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/certificates.h"
-#include "sim_internal.h"
+#include "src/sim/cluster/acme_server.h"
+#include "src/sim/sim_internal.h"
 
 #define ISSUER_KEY  "acmeissuers.shoal.dev//default"
 #define INGRESS_KEY "ingresses.networking.k8s.io/default/acme"

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "shoal/coordinator.h"
 #include "shoal/volume_moves.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY         "configmaps/default/counter"
 #define PREFIX      "{\"data\":{\"n\":\""

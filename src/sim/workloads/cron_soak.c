@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <malloc.h>
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define MINUTE_MS     60000
 #define SAMPLES_COUNT 8

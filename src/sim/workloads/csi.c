@@ -1,7 +1,7 @@
 /* The `--csi` mode. Workloads use volumes of the drivers in csi_driver.c, first during random
  * faults and then during one mishap at a time. Invariant 234: their pods run again after each, a
  * volume grows on request, and deleting everything leaves no volume and no attachment. */
-#include "csi.h"
+#include "src/sim/workloads/csi.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,8 +2,8 @@
 #ifndef SHOAL_SIM_WORKLOADS_CSI_H
 #define SHOAL_SIM_WORKLOADS_CSI_H
 
-#include "http_client.h"
 #include "model/kind.h"
+#include "src/sim/workloads/http_client.h"
 
 #define CSI_VOLUMES_COUNT 6
 

@@ -10,12 +10,12 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "csi.h"
 #include "effect/replica_task.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "shoal/csi.h"
+#include "src/sim/workloads/csi.h"
 
 #define CSI_TICK_MS     50
 #define CSI_ROUND_MS    500

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "checks/eligibility.h"
 #include "model/decode/workload.h"
-#include "sim_internal.h"
+#include "src/sim/checks/eligibility.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY "daemonsets.apps/default/d"
 

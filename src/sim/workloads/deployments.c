@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "scenario/stats.h"
-#include "sim_internal.h"
+#include "src/sim/scenario/stats.h"
+#include "src/sim/sim_internal.h"
 
 /* Maximum replicas per Deployment. They need at most half the capacity of N - 1 nodes, so they can
  * always be placed. */

@@ -2,7 +2,7 @@
  * that takes no new member. They fail when a peer leaves, and hang when one loses power. */
 #include <string.h>
 
-#include "workloads/gangs.h"
+#include "src/sim/workloads/gangs.h"
 
 /* In a calm cluster, the ranks of an attempt start within this time. */
 #define ALONE_MS_MAX 10000

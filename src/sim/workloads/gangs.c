@@ -1,7 +1,7 @@
 /* Gangs of several priorities compete with each other, and with a Deployment whose pods stop
  * slowly. Those from the time of the faults must all complete afterward. Further gangs then suffer
  * one mishap at a time, and must recover in time and count the right number of failures. */
-#include "workloads/gangs.h"
+#include "src/sim/workloads/gangs.h"
 
 #include <stdio.h>
 #include <string.h>

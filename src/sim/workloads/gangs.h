@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_WORKLOADS_GANGS_H
 #define SHOAL_SIM_WORKLOADS_GANGS_H
 
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define GANGS_MAX       8
 #define GANG_KEY_PREFIX "jobs.batch/default/g"

@@ -1,9 +1,9 @@
-#include "http_client.h"
+#include "src/sim/workloads/http_client.h"
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "cluster/connections.h"
 #include "http1/request.h"
+#include "src/sim/cluster/connections.h"
 
 static void finish(struct sim_http *http)
 {

@@ -3,7 +3,7 @@
 #define SHOAL_SIM_HTTP_CLIENT_H
 
 #include "http1/response.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define SIM_JSON  "application/json"
 #define SIM_YAML  "application/yaml"

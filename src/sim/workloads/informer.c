@@ -1,4 +1,4 @@
-#include "informer.h"
+#include "src/sim/workloads/informer.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

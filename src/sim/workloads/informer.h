@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_INFORMER_H
 #define SHOAL_SIM_INFORMER_H
 
-#include "http_client.h"
+#include "src/sim/workloads/http_client.h"
 
 struct informer;
 

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY_PREFIX     "jobs.batch/default/j"
 #define CRONJOB_KEY    "cronjobs.batch/default/c"

@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "registers/linearizability.h"
-#include "sim_internal.h"
+#include "src/sim/registers/linearizability.h"
+#include "src/sim/sim_internal.h"
 
 #define CLIENTS_MAX 6
 #define KEYS_COUNT  3 /* Key 0 is a plain register; the rest are leases. */

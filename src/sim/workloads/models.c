@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "shoal/autoscaling.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define MODELS_GPU       "example.com/gpu"
 #define MODELS_REPORT_MS 15000

@@ -1,8 +1,8 @@
 /* Moves after the faults of the `--replicas` mode (invariant 174), including races that random
  * faults would rarely produce. */
 #include "base/assert.h"
-#include "replicas.h"
 #include "shoal/volume_moves.h"
+#include "src/sim/workloads/replicas.h"
 
 #define MOVE_MS_MAX       60000
 #define LATE_WRITES_COUNT 4

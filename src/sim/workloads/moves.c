@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "replicas.h"
 #include "shoal/volume_moves.h"
+#include "src/sim/workloads/replicas.h"
 
 #define POLL_MS 250
 /* A client gives up on a node that has not replied within this time, and on pods that keep running.

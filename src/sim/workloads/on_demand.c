@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "service/service.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define SERVICE_KEY "services/default/model"
 #define TICK_MS     10

@@ -2,9 +2,9 @@
  * stopped agent, a shutdown, a node that receives nothing, and a power failure of all or most nodes
  * (invariant 187). Also nodes that gossip but do not work (invariant 268). */
 #include "model/node_health.h"
-#include "replicas.h"
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
+#include "src/sim/workloads/replicas.h"
 
 /* The StatefulSet's volume. */
 #define OUTAGE_VOLUME 2

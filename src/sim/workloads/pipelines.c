@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY_PREFIX "pipelineruns.shoal.dev/default/j"
 

@@ -5,7 +5,7 @@
  * is too old or if it lacks writes from before a drain (144). Deleting the PVCs must remove the
  * replicas (54).
  */
-#include "replicas.h"
+#include "src/sim/workloads/replicas.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #define SHOAL_SIM_WORKLOADS_REPLICAS_H
 
 #include "shoal/volume_replicas.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 /* The Deployment's pod mounts volumes 0 and 1, and the StatefulSet's pod mounts volume 2. Volume 3
  * has no replicas, and belongs to another Deployment. */

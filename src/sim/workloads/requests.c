@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "http_client.h"
 #include "model/load.h"
+#include "src/sim/workloads/http_client.h"
 
 /* Longer than any request can wait for a coordinator, a peer or its acknowledgments. */
 #define RESPONSE_MS_MAX 120000

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define POD_PREFIX  "pods/default/o"
 #define JOB_PREFIX  "jobs.batch/default/b"

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define KEY         "statefulsets.apps/default/s"
 #define MEMBERS_MAX 4

@@ -10,7 +10,7 @@
 #include "model/decode/workload.h"
 #include "model/object/finalizers.h"
 #include "model/object/volume.h"
-#include "sim_internal.h"
+#include "src/sim/sim_internal.h"
 
 #define PVC_KEY    "persistentvolumeclaims/default/v"
 #define KEY        "deployments.apps/default/v"

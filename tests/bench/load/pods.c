@@ -10,17 +10,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/agent_internal.h"
-#include "agent/containers.h"
-#include "agent/pods/pods.h"
-#include "agent/state/step.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
 #include "network/podnet.h"
-#include "state/workloads.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/containers.h"
+#include "src/agent/pods/pods.h"
+#include "src/agent/state/step.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define LOOK_MS    50
 #define KEY_FORMAT "deployments.apps/default/web-%u"

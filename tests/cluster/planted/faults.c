@@ -2,17 +2,17 @@
  * body. */
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
-#include "podspec/podspec.h"
-#include "reconcile/reconcile.h"
-#include "scrapes/usage.h"
-#include "server/route.h"
 #include "shoal/quarantine.h"
-#include "state/workloads.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/podspec/podspec.h"
+#include "src/agent/scrapes/usage.h"
+#include "src/api/server/route.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define DISK_WAIT_MS 800
 

@@ -5,6 +5,5 @@ foreach symbol : ['route', 'core_enter_request', 'workload_reconcile', 'model_wo
   planted_args += '-Wl,--wrap=' + symbol
 endforeach
 planted_exe = executable('shoal-planted', 'faults.c', objects: shoal_exe.extract_all_objects(recursive: false),
-  include_directories: include_directories('../../../src/agent', '../../../src/api', '../../../src/core/controllers'),
   dependencies: [cmd_dep, api_dep, controllers_dep, placement_dep, store_dep, disk_dep, image_dep, network_dep, model_dep, wire_dep],
   c_args: cmd_args, link_args: planted_args, build_by_default: false)

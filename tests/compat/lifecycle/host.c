@@ -22,8 +22,8 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/cli/cluster.h"
 
 #define INITIAL_NODES 3
 #define RUNTIME_MS    250 /* The longest time that a container needs to start or stop. */

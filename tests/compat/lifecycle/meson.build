@@ -1,5 +1,5 @@
 lifecycle_host = executable('lifecycle-host', 'host.c', link_with: cli_cluster_lib,
-  include_directories: include_directories('../../unit/cli'), dependencies: api_test_dep, c_args: gnu_source)
+  dependencies: api_test_dep, c_args: gnu_source)
 test('lifecycle/replay', find_program('python3'), suite: 'golden', timeout: 600,
   args: [files('main.py'), '--host', lifecycle_host, '--seeds', '60', 'replay'])
 test('lifecycle/judge', find_program('python3'), args: files('test_judge.py'), suite: 'unit', timeout: 60)

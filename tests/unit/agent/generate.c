@@ -1,4 +1,4 @@
-#include "generate.h"
+#include "tests/unit/agent/generate.h"
 
 #include <stdint.h>
 #include <stdio.h>

@@ -5,12 +5,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "codecs.h"
-#include "generate.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/schema.h"
-#include "pod/pod_store.h"
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "tests/unit/agent/generate.h"
 
 #define DOCUMENTS_COUNT 1400
 #define REPAIRS_MAX     30

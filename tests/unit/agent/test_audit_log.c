@@ -6,14 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/audit.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "listeners/audit_log.h"
-#include "listeners/listeners_internal.h"
 #include "os/file.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/listeners/audit_log.h"
+#include "src/agent/listeners/listeners_internal.h"
+#include "src/agent/state/problems.h"
 
 #define FILE_BYTES 1000
 #define LINE_BYTES 100

@@ -1,7 +1,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "builds/build_deadlines.h"
+#include "src/agent/builds/build_deadlines.h"
 
 #define MINUTE_MS ((uint64_t)60000)
 

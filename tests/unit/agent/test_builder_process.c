@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "builds/builds_internal.h"
-#include "jobs.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/builds/builds_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/problems.h"
 
 static struct agent owner;
 static char problem[512] = "unchanged";

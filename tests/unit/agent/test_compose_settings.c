@@ -7,9 +7,9 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/config.h"
-#include "pods/compose_settings.h"
-#include "string_list.h"
+#include "src/agent/pods/compose_settings.h"
+#include "src/node/image/format/config.h"
+#include "src/node/image/string_list.h"
 
 #define POD(metadata)                                                                              \
     "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{" metadata                              \

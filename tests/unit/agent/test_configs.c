@@ -8,14 +8,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "model/pod/config_refs.h"
-#include "pods/configs.h"
-#include "pods/pods_internal.h"
-#include "podspec/pod_table.h"
-#include "privileges.h"
-#include "state/crash_quarantine.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/pods/configs.h"
+#include "src/agent/pods/pods_internal.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/crash_quarantine.h"
+#include "tests/lib/privileges.h"
 
 #define MIB        ((size_t)1 << 20)
 #define PODS_COUNT 5

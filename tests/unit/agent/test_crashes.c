@@ -14,7 +14,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "state/crashes.h"
+#include "src/agent/state/crashes.h"
 
 #define OUTER "deployments.apps/default/outer"
 #define INNER "configmaps/default/inner"

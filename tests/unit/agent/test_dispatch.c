@@ -3,16 +3,16 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "agent_internal.h"
 #include "api/api.h"
-#include "dispatch.h"
-#include "jobs.h"
-#include "listeners/connections.h"
-#include "pods/pods.h"
-#include "state/step.h"
-#include "volumes/replica_tasks.h"
-#include "volumes/volumes.h"
-#include "volumes/volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/dispatch.h"
+#include "src/agent/jobs.h"
+#include "src/agent/listeners/connections.h"
+#include "src/agent/pods/pods.h"
+#include "src/agent/state/step.h"
+#include "src/agent/volumes/replica_tasks.h"
+#include "src/agent/volumes/volumes.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 static const struct agent_options options = {.data_dir = "/nonexistent"};
 static uv_loop_t loop;

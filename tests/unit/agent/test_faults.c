@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "agent_internal.h"
-#include "faults.h"
 #include "model/node_health.h"
 #include "pool/pool.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/faults.h"
 
 static struct agent_options options = {.data_dir = "/proc"};
 static struct agent agent = {.options = &options, .runtime = (struct runtime *)&options};

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "scrapes/gauges.h"
+#include "src/agent/scrapes/gauges.h"
 
 #define UNKNOWN UINT64_MAX
 #define MODEL_A "{\"matchLabels\":{\"model\":\"a\"}}"

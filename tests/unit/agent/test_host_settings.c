@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "host_settings.h"
+#include "src/agent/host_settings.h"
 
 START_TEST(the_process_drops_what_it_inherited)
 {

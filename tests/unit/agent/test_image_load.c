@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "image/store.h"
-#include "image_api.h"
-#include "jobs.h"
 #include "pool/pool.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/image_api.h"
+#include "src/agent/jobs.h"
 
 static _Thread_local bool is_needed_for_commits;
 static const atomic_bool *cancelled;

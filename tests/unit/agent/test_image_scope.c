@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "images/image_scope.h"
+#include "src/agent/images/image_scope.h"
 
 #define HEX16 "0123456789abcdef"
 #define HEX64 HEX16 HEX16 HEX16 HEX16

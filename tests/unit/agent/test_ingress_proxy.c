@@ -4,16 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../format/dns/name_text.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
-#include "ingress_proxy/request_counts.h"
-#include "ingress_proxy/service_entries.h"
-#include "ingress_proxy/table_cache.h"
-#include "podspec/resolv_conf.h"
+#include "src/agent/ingress_proxy/request_counts.h"
+#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/table_cache.h"
+#include "src/agent/podspec/resolv_conf.h"
+#include "tests/unit/format/dns/name_text.h"
 
 #define IP(a, b, c, d) ((uint32_t)(a) << 24 | (uint32_t)(b) << 16 | (uint32_t)(c) << 8 | (d))
 

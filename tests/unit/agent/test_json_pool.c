@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "json_pool.h"
+#include "src/agent/json_pool.h"
 
 static json_malloc_t allocate;
 static json_free_t release;

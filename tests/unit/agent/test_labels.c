@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/text.h"
-#include "cluster/cluster_internal.h"
-#include "cluster/labels.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
-#include "podspec/devices_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/cluster/labels.h"
+#include "src/agent/podspec/devices_internal.h"
 
 static struct agent_options options;
 static struct cluster cluster;

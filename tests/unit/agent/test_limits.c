@@ -7,10 +7,10 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "images/pulls.h"
-#include "pipelines/step_files.h"
-#include "podspec/config_files.h"
-#include "podspec/podspec.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/pipelines/step_files.h"
+#include "src/agent/podspec/config_files.h"
+#include "src/agent/podspec/podspec.h"
 
 static struct error error;
 

@@ -3,14 +3,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "api/host/images.h"
 #include "base/array.h"
-#include "cluster/peer_bridge.h"
 #include "image/digest.h"
-#include "images/blob_proofs.h"
-#include "images/peer_source.h"
-#include "images/ranking.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_bridge.h"
+#include "src/agent/images/blob_proofs.h"
+#include "src/agent/images/peer_source.h"
+#include "src/agent/images/ranking.h"
 
 #define BLOB "private"
 #define OK   "HTTP/1.1 200 OK\r\nContent-Length: 7\r\n"

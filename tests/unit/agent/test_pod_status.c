@@ -2,8 +2,8 @@
 #include <check.h>
 #include <signal.h>
 
-#include "podspec/pod_status.h"
-#include "podspec/pod_table.h"
+#include "src/agent/podspec/pod_status.h"
+#include "src/agent/podspec/pod_table.h"
 
 START_TEST(only_a_transient_status_that_nothing_needs_is_skipped)
 {

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "model/load.h"
 #include "os/file.h"
-#include "podspec/podspec.h"
+#include "src/agent/podspec/podspec.h"
 
 static struct podspec *podspec;
 

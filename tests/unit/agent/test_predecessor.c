@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "cluster/peer_request.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_request.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/volume_facts.h"
 #include "volume/replica.h"
 #include "volume/volume.h"
-#include "volumes/transfer/predecessor.h"
-#include "volumes/volume_facts.h"
 
 #define PVC          "persistentvolumeclaims/a/data"
 #define VOLUME(rest) "{\"volumes\":[{\"name\":\"far\",\"claim\":\"" PVC "\"" rest "}]}"

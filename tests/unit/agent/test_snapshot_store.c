@@ -8,7 +8,7 @@
 #include "dirtree/dirtree.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
-#include "snapshots/snapshot_store.h"
+#include "src/agent/snapshots/snapshot_store.h"
 #include "volume/volume.h"
 
 static char place[] = "/var/tmp/shoal-snapshots-XXXXXX";

@@ -1,13 +1,13 @@
 /* Damages each type of record in each way, on a single node and on one with peers. */
 #include <fcntl.h>
 
-#include "../node/disk/disk_fixture.h"
 #include "agent/backup.h"
 #include "base/text.h"
 #include "disk/salvage.h"
 #include "model/kind.h"
 #include "os/file.h"
 #include "shoal/durability.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 #define PAGE_BYTES 4096
 

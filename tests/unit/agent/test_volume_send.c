@@ -5,14 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
-#include "jobs.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/volumes/volumes.h"
 #include "volume/volume.h"
-#include "volumes/volumes.h"
 
 #define PVC         "persistentvolumeclaims/default/data"
 #define SOURCE      0x11

@@ -15,15 +15,15 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "build_internal.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
 #include "image/pack.h"
-#include "pipelines/step_files.h"
-#include "privileges.h"
 #include "repository/repository.h"
+#include "src/agent/pipelines/step_files.h"
+#include "src/node/build/build_internal.h"
 #include "tar/tarball.h"
+#include "tests/lib/privileges.h"
 
 #define STACK_BYTES ((size_t)384 << 10)
 /* A recursive walker overflows that stack even at only 40 bytes per level. */

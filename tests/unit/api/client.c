@@ -1,4 +1,4 @@
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 struct response {
     int status;

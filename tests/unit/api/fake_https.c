@@ -1,4 +1,4 @@
-#include "fake_https.h"
+#include "tests/unit/api/fake_https.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/head.h"
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 struct fake_stream {
     struct fake_stream *next;

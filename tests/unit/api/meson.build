@@ -9,13 +9,13 @@ endforeach
 foreach name, suite : {'list': 'unit', 'list_text': 'unit', 'watch': 'unit', 'watch_property': 'property'}
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
-      include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: suite, timeout: 120)
+      c_args: gnu_source), suite: suite, timeout: 120)
 endforeach
 foreach name : ['calls', 'coordination', 'computed_status', 'credentials', 'escalation', 'events', 'floating', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'pod_admission', 'proxy', 'relay', 'requests', 'scaling', 'status', 'storage_classes', 'streams', 'validation', 'volumes', 'write_stages']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       link_args: name in ['escalation', 'pod_admission'] ? ['-Wl,--wrap=hash64'] : [],
-      include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
+      c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
 foreach name : ['creators', 'failures', 'history', 'trust']
   test('api/' + name,
@@ -31,17 +31,15 @@ test('api/audit',
 test('api/event_pacing',
   executable('test_api_event_pacing', 'test_event_pacing.c', dependencies: api_test_dep,
     link_args: '-Wl,--wrap=core_next_member,--wrap=exchange_run',
-    include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
+    c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['memory', 'shares', 'tenants']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
-      include_directories: include_directories('../../../src/api'),
       c_args: gnu_source + ['-DSAMPLES="' + meson.project_source_root() / 'tests' / 'cluster' / 'kinds' + '"']),
     suite: 'unit', timeout: 120)
 endforeach
 test('api/webhooks',
   executable('test_api_webhooks', 'test_webhooks.c', dependencies: api_test_dep,
-    include_directories: include_directories('../../../src/api'),
     c_args: gnu_source + ['-DSAMPLES="' + meson.project_source_root() / 'tests' / 'cluster' / 'kinds' + '"']),
   suite: 'unit', timeout: 120)
 test('api/oidc',

@@ -1,4 +1,4 @@
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 #include <stdio.h>
 #include <string.h>

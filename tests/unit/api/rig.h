@@ -18,7 +18,7 @@
 #include "api/host/node.h"
 #include "api/host/peers.h"
 #include "api/host/volumes.h"
-#include "fake_https.h"
+#include "tests/unit/api/fake_https.h"
 
 #define RIG_NODE        UINT64_C(0x5a)
 #define RIG_LINES       3 /* Lines in every pod's log. */

@@ -8,8 +8,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define SETS   "/apis/apps/v1/namespaces/default/replicasets"
 #define JOBS   "/apis/batch/v1/namespaces/default/jobs"

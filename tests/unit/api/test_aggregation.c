@@ -5,10 +5,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/object/owner.h"
+#include "tests/unit/api/client.h"
 
 #define API_SERVICES "/apis/apiregistration.k8s.io/v1/apiservices"
 #define ADMISSION    "/apis/admissionregistration.k8s.io/v1"

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define ALERTS  "/shoal/v1/alerts"
 #define HOOK    ALERTS "/hook"

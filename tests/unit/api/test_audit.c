@@ -9,8 +9,8 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define POLICY       "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 #define SECRETS      "/api/v1/namespaces/default/secrets"

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
 #define PROBLEMS  "/shoal/v1/problems"

@@ -6,8 +6,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "calls/call.h"
-#include "client.h"
+#include "src/api/calls/call.h"
+#include "tests/unit/api/client.h"
 
 #define URL      "{\"url\":\"https://hook.example:8443/a b\"}"
 #define OK       "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"

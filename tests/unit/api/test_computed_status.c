@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "watcher.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/api/watcher.h"
+#include "tests/unit/core/existing_object.h"
 
 #define SERVICES  "/api/v1/namespaces/default/services"
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"

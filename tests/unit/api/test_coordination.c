@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
-#include "events/events_internal.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
+#include "src/api/events/events_internal.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define PEER_NODE   UINT64_C(0x22)
 #define PACKETS_MAX 256

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
-#include "api_internal.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "src/api/api_internal.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define ACCESS  "/shoal/v1/access"
 #define REVIEWS "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"

@@ -7,9 +7,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "watcher.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/api/watcher.h"
 
 #define MERGE       "application/merge-patch+json"
 #define APPLY       "application/apply-patch+yaml"

@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define RBAC          "/apis/rbac.authorization.k8s.io/v1"
 #define CLUSTER_ROLES RBAC "/clusterroles"

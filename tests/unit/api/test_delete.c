@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define WRITTEN    CONFIGMAPS "?fieldSelector=metadata.name!=kube-root-ca.crt"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define BUDGETS  "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 #define EVICTION "{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{}}"

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "watcher.h"
+#include "tests/unit/api/watcher.h"
+#include "tests/unit/core/existing_object.h"
 
 #define PEER_NODE UINT64_C(0x22)
 #define KEY       "deployments.apps/default/web"

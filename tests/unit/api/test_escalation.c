@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "api/token.h"
-#include "api_internal.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "src/api/api_internal.h"
+#include "tests/unit/api/client.h"
 
 #define RBAC      "/apis/rbac.authorization.k8s.io/v1"
 #define ACCOUNTS  "/api/v1/namespaces/default/serviceaccounts"

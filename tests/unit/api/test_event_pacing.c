@@ -2,10 +2,10 @@
  * member list and the results of requests. */
 #include <check.h>
 
-#include "api_internal.h"
 #include "base/array.h"
-#include "events/events_internal.h"
-#include "rig.h"
+#include "src/api/api_internal.h"
+#include "src/api/events/events_internal.h"
+#include "tests/unit/api/rig.h"
 
 #define KEY      "events/default/e"
 #define DELAY_MS 30 /* Every new Event waits this long. */

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backends/cache.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "src/api/backends/cache.h"
+#include "tests/unit/api/client.h"
 
 #define EVENTS "/api/v1/namespaces/default/events"
 #define POD                                                                                        \

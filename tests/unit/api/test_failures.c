@@ -7,8 +7,8 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define MINUTE_S   60
 #define HOUR_S     3600

@@ -4,11 +4,11 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
-#include "floating/floating.h"
 #include "model/decode/address_pool.h"
 #include "service/service.h"
 #include "shoal/floating.h"
+#include "src/api/floating/floating.h"
+#include "tests/unit/api/client.h"
 
 #define POOLS    "/apis/shoal.dev/v1/addresspools"
 #define SERVICES "/api/v1/namespaces/default/services"

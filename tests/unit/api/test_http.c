@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 static struct rig rig;
 static struct rig_connection connection;

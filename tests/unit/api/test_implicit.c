@@ -4,8 +4,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define CORE        "/api/v1/namespaces/default"
 #define SHOP        "/api/v1/namespaces/shop"

@@ -6,9 +6,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
+#include "tests/unit/api/client.h"
 
 #define MAPS           "/api/v1/namespaces/default/configmaps"
 #define SERVICES       "/api/v1/namespaces/default/services"

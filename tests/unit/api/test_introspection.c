@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define LINES_MAX 1024
 

@@ -7,8 +7,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define JOBS         "/apis/batch/v1/namespaces/default/jobs"
 #define TEMPLATE     "template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}"

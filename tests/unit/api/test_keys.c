@@ -13,7 +13,7 @@
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
 #include "model/object/reseal.h"
-#include "watcher.h"
+#include "tests/unit/api/watcher.h"
 
 #define KEYS "/shoal/v1/keys"
 #define BANS "/shoal/v1/bans"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define CLASSES  "/apis/node.k8s.io/v1/runtimeclasses"
 #define REQUESTS "/apis/certificates.k8s.io/v1/certificatesigningrequests"

@@ -7,8 +7,8 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define STRATEGIC "application/strategic-merge-patch+json"
 #define MERGE     "application/merge-patch+json"

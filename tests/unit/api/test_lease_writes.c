@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "leases/lease_writes.h"
+#include "src/api/leases/lease_writes.h"
 
 static uint32_t last_id;
 

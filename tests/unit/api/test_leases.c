@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define LEASES       "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 #define OTHER_LEASES "/apis/coordination.k8s.io/v1/namespaces/other/leases"

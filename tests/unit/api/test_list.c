@@ -8,10 +8,10 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "changes/notes.h"
 #include "model/encoding/json_field.h"
-#include "read/remainders.h"
-#include "watcher.h"
+#include "src/api/changes/notes.h"
+#include "src/api/read/remainders.h"
+#include "tests/unit/api/watcher.h"
 
 #define ROLES   "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles"
 #define SECRETS "/api/v1/namespaces/default/secrets"

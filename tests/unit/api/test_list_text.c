@@ -7,9 +7,9 @@
 #include "api/host/keys.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "resource/resource.h"
+#include "src/api/resource/resource.h"
+#include "tests/unit/api/client.h"
 
 #define CONFIGS "/api/v1/namespaces/default/configmaps"
 #define SECRETS "/api/v1/namespaces/default/secrets"

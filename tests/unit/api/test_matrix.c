@@ -10,13 +10,13 @@
 #include <string.h>
 
 #include "api/audit.h"
-#include "auth/authorize.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/decode/gateway.h"
-#include "server/route.h"
+#include "src/api/auth/authorize.h"
+#include "src/api/server/route.h"
+#include "tests/unit/api/client.h"
 
 static const struct route *route_at(size_t index)
 {

@@ -4,8 +4,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define PROTOBUF   "application/vnd.kubernetes.protobuf"
 #define JSON       "application/json"

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "changes/change_log.h"
-#include "events/event_ring.h"
-#include "events/event_store.h"
-#include "watcher.h"
+#include "src/api/api_internal.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/events/event_ring.h"
+#include "src/api/events/event_store.h"
+#include "tests/unit/api/watcher.h"
 
 #define MINUTE_MS  UINT64_C(60000)
 #define URL_BYTES  200

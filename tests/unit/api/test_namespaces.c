@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define NAMESPACES "/api/v1/namespaces"
 #define LAB        NAMESPACES "/lab"

@@ -6,9 +6,9 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "watcher.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/api/watcher.h"
 
 #define NODES "/api/v1/nodes"
 #define RBAC  "/apis/rbac.authorization.k8s.io/v1"

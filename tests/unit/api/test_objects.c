@@ -6,11 +6,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 static struct rig rig;
 static struct response response;

@@ -9,9 +9,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define OIDC         "/shoal/v1/oidc"
 #define ISSUER       "https://id.example/realm"

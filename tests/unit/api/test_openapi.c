@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define META "io.k8s.apimachinery.pkg."
 

@@ -2,7 +2,7 @@
 #include <check.h>
 #include <string.h>
 
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define PIPELINES "/apis/shoal.dev/v1/namespaces/default/pipelines"
 #define RUNS      "/apis/shoal.dev/v1/namespaces/default/pipelineruns"

@@ -6,15 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define ADMISSION "/apis/admissionregistration.k8s.io/v1/"
 #define MUTATING  ADMISSION "mutatingwebhookconfigurations"

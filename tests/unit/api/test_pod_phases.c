@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -11,7 +10,8 @@
 #include "model/pod/mirror.h"
 #include "model/pod/status.h"
 #include "shoal/pod_objects.h"
-#include "watcher.h"
+#include "tests/unit/api/watcher.h"
+#include "tests/unit/core/existing_object.h"
 
 #define TEXT(text) {(const uint8_t *)(text), sizeof(text) - 1}
 #define SPEC(policy)                                                                               \

@@ -6,9 +6,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "service/policy.h"
+#include "tests/unit/api/client.h"
 
 #define APPS  "/apis/apps/v1/namespaces/default"
 #define CORE  "/api/v1/namespaces/default"

@@ -7,7 +7,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define POLICIES   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 #define BINDINGS   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"

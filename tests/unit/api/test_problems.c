@@ -5,11 +5,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/admitted.h"
 #include "shoal/problems.h"
+#include "tests/unit/api/client.h"
 
 #define PROBLEMS "/shoal/v1/problems"
 #define WEB_KEY  "namespace/default/deployment/web/"

@@ -6,8 +6,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
-#include "proxy/links.h"
+#include "src/api/proxy/links.h"
+#include "tests/unit/api/client.h"
 
 #define WEB      PODS "/web/proxy"
 #define SERVICES "/api/v1/namespaces/default/services"

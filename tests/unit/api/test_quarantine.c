@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "shoal/quarantine.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define CONFIGMAPS  "/api/v1/namespaces/default/configmaps"
 #define QUOTAS      "/api/v1/namespaces/default/resourcequotas"

@@ -5,9 +5,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
+#include "tests/unit/api/client.h"
 
 #define QUEUE              "/shoal/v1/queue"
 #define PROBLEMS           "/shoal/v1/problems"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client.h"
 #include "model/admission/limit_range.h"
+#include "tests/unit/api/client.h"
 
 #define RANGES  "/api/v1/namespaces/default/limitranges"
 #define QUOTAS  "/api/v1/namespaces/default/resourcequotas"

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "api/peer_target.h"
-#include "api_internal.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "changes/changes.h"
-#include "client.h"
+#include "src/api/api_internal.h"
+#include "src/api/changes/changes.h"
+#include "tests/unit/api/client.h"
 
 #define UPGRADE "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
 #define SECOND  "GET /api/v1/secrets HTTP/1.1\r\nHost: x\r\n\r\n"

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "client.h"
-#include "request/request.h"
+#include "src/api/request/request.h"
+#include "tests/unit/api/client.h"
 
 static struct rig rig;
 static struct rig_connection client;

@@ -7,8 +7,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define APPS            "/apis/apps/v1/namespaces/default"
 #define CORE            "/api/v1/namespaces/default"

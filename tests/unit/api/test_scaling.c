@@ -6,8 +6,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define AUTOSCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
 #define DECISION    "scaledecisions.shoal.dev/default/deployment.w"

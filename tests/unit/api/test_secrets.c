@@ -2,10 +2,10 @@
 #include <check.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/memory.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define SECRETS "/api/v1/namespaces/default/secrets"
 #define APPLIED "kubectl.kubernetes.io/last-applied-configuration"

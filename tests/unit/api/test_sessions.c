@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define SESSION     "/shoal/v1/session"
 #define TOKEN_BYTES 2048

@@ -2,8 +2,8 @@
 #include <check.h>
 #include <string.h>
 
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define SET_ASIDE  "/shoal/v1/set-aside"

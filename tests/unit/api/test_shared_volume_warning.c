@@ -6,8 +6,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/pod/compose_settings.h"
+#include "tests/unit/api/client.h"
 
 #define CLAIM(name)     "\"persistentVolumeClaim\":{\"claimName\":\"" name "\"}"
 #define HOST_PATH(path) "\"hostPath\":{\"path\":\"" path "\"}"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 #define ACCESS "/shoal/v1/access"
 

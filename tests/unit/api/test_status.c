@@ -6,10 +6,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
 #include "model/validation/status.h"
+#include "tests/unit/api/client.h"
 
 #define STRATEGIC "application/strategic-merge-patch+json"
 #define MERGE     "application/merge-patch+json"

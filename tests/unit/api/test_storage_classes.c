@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/object/storage_class.h"
+#include "tests/unit/api/client.h"
 
 #define CLASSES "/apis/storage.k8s.io/v1/storageclasses"
 #define BUILTIN CLASSES "/" MODEL_CLASS_BUILTIN

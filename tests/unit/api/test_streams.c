@@ -3,10 +3,10 @@
 #include <check.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
+#include "src/api/api_internal.h"
+#include "tests/unit/api/client.h"
 
 static struct rig rig;
 static struct rig_connection client;

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "auth/rbac.h"
-#include "auth/trust.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "src/api/auth/rbac.h"
+#include "src/api/auth/trust.h"
+#include "tests/unit/api/client.h"
 
 #define RBAC            "/apis/rbac.authorization.k8s.io/v1"
 #define ROLES           RBAC "/namespaces/shop/roles"

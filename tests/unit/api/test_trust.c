@@ -8,8 +8,8 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define RBAC                  "/apis/rbac.authorization.k8s.io/v1"
 #define APPS                  "/apis/apps/v1/namespaces/default"

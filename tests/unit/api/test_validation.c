@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/api/client.h"
 
 #define CORE(resource)        "/api/v1/namespaces/default/" resource
 #define IN(version, resource) "/apis/" version "/namespaces/default/" resource

@@ -3,15 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "api/adopt.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/volume_moves.h"
 #include "shoal/volume_replicas.h"
-#include "volumes/bindings.h"
+#include "src/api/volumes/bindings.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 #define CLAIMS    "/api/v1/namespaces/default/persistentvolumeclaims"
 #define CLAIM_KEY "persistentvolumeclaims/default/data"

@@ -6,15 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "changes/change_log.h"
-#include "changes/changes.h"
 #include "model/encoding/json_field.h"
-#include "watch/flush.h"
-#include "watcher.h"
+#include "src/api/changes/change_log.h"
+#include "src/api/changes/changes.h"
+#include "src/api/watch/flush.h"
+#include "tests/unit/api/watcher.h"
+#include "tests/unit/core/existing_object.h"
 
 #define CONFIGS "/api/v1/namespaces/lab/configmaps"
 #define SECRETS "/api/v1/namespaces/lab/secrets"

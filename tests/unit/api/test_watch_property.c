@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "changes/change_log.h"
 #include "model/encoding/json_field.h"
-#include "watcher.h"
+#include "src/api/api_internal.h"
+#include "src/api/changes/change_log.h"
+#include "tests/unit/api/watcher.h"
 
 #define CONFIGS     "/api/v1/namespaces/default/configmaps"
 #define QUOTAS      "/api/v1/namespaces/default/resourcequotas"

@@ -6,16 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../core/existing_object.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "calls/call.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "server/route.h"
 #include "shoal/quarantine.h"
+#include "src/api/calls/call.h"
+#include "src/api/server/route.h"
+#include "tests/unit/api/client.h"
+#include "tests/unit/core/existing_object.h"
 
 static const struct route *route_at(size_t index)
 {

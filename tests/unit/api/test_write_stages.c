@@ -8,10 +8,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "client.h"
 #include "model/encoding/json_field.h"
-#include "status/status.h"
-#include "write/stages.h"
+#include "src/api/status/status.h"
+#include "src/api/write/stages.h"
+#include "tests/unit/api/client.h"
 
 #define MERGE       "Content-Type: application/merge-patch+json\r\n"
 #define APPLY       "Content-Type: application/apply-patch+yaml\r\n"

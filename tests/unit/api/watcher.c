@@ -1,4 +1,4 @@
-#include "watcher.h"
+#include "tests/unit/api/watcher.h"
 
 #include <check.h>
 #include <stdlib.h>

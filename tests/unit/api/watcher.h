@@ -2,7 +2,7 @@
 #ifndef SHOAL_TESTS_API_WATCHER_H
 #define SHOAL_TESTS_API_WATCHER_H
 
-#include "client.h"
+#include "tests/unit/api/client.h"
 
 /* Starts a watch of `url` without running the event loop. `query` holds parameters that each start
  * with '&', and `headers` holds CRLF-terminated lines. */

@@ -1,4 +1,4 @@
-#include "cluster.h"
+#include "tests/unit/cli/cluster.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 
 #include <check.h>
 
-#include "rig.h"
+#include "tests/unit/api/rig.h"
 
 #define NODES     5
 #define NODES_MAX 100

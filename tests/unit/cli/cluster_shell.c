@@ -7,9 +7,9 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
-#include "fake.h"
 #include "model/encoding/json_field.h"
+#include "tests/unit/cli/cluster.h"
+#include "tests/unit/cli/fake.h"
 
 #define WORDS_MAX 32
 

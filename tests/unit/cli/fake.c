@@ -1,4 +1,4 @@
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 cli_test_lib = static_library('cli_test', 'fake.c', dependencies: [cli_dep, http1_dep, check_dep], c_args: gnu_source)
 foreach name : ['apply_delete', 'arguments', 'client', 'create_edit', 'get', 'inspect', 'jsonpath', 'keys', 'kubeconfig', 'lease', 'login', 'offsite', 'patch', 'pod_state', 'project', 'restore', 'run', 'values', 'volume']
   test('cli/' + name,
-    executable('test_cli_' + name, 'test_' + name + '.c', link_with: cli_test_lib, include_directories: cli_private_inc,
+    executable('test_cli_' + name, 'test_' + name + '.c', link_with: cli_test_lib,
       dependencies: [cli_dep, compose_dep, http1_dep, os_dep, check_dep], c_args: gnu_source),
     suite: 'unit', timeout: 60)
 endforeach
@@ -9,10 +9,10 @@ if client_only # The hints come from the API server.
   subdir_done()
 endif
 test('cli/hints',
-  executable('test_cli_hints', 'test_hints.c', include_directories: include_directories('../../../src/api'),
+  executable('test_cli_hints', 'test_hints.c',
     dependencies: [cli_dep, api_dep, os_dep, check_dep], c_args: gnu_source),
   suite: 'unit', timeout: 60)
-cli_cluster_lib = static_library('cli_cluster', 'cluster.c', 'cluster_shell.c', include_directories: cli_private_inc,
+cli_cluster_lib = static_library('cli_cluster', 'cluster.c', 'cluster_shell.c',
   dependencies: [cli_dep, api_test_dep], c_args: gnu_source)
 foreach name : ['objects', 'placement', 'reads']
   test('cli/cluster_' + name,

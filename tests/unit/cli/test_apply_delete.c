@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
-#include "objects.h"
+#include "tests/unit/cli/fake.h"
+#include "tests/unit/cli/objects.h"
 
 #define POD_YAML(name)                                                                             \
     "apiVersion: v1\nkind: Pod\nmetadata: {name: " name "}\nspec: {containers: [{name: a, image: " \

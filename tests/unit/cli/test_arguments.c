@@ -1,5 +1,5 @@
 /* Tests command-line parsing: accepted forms, rejected forms and error messages. */
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* Tests sequential requests over a connection that may close at any time. */
-#include "client/client.h"
+#include "src/cli/client/client.h"
 
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 static struct client *make(const struct fake_exchange *script, size_t count)
 {

@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
-#include "fake.h"
+#include "tests/unit/cli/cluster.h"
+#include "tests/unit/cli/fake.h"
 
 #define PODS "/api/v1/namespaces/default/pods"
 #define LIST_PODS                                                                                  \

@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "cluster.h"
+#include "tests/unit/cli/cluster.h"
 
 static const char *const apps[] = {"a", "b", "c", "d", "e"};
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "cluster.h"
 #include "shoal/coordinator.h"
+#include "tests/unit/cli/cluster.h"
 
 #define DEPLOYMENTS "/apis/apps/v1/namespaces/default/deployments"
 #define BY_NAME     DEPLOYMENTS "?fieldSelector=metadata.name%3Dweb"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
-#include "objects.h"
+#include "tests/unit/cli/fake.h"
+#include "tests/unit/cli/objects.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define CONFIG(version, color)                                                                     \

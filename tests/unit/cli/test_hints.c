@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "cli/cli.h"
-#include "problems/hints.h"
+#include "src/api/problems/hints.h"
 
 #define REACHED   "the command reached the agent"
 #define FALLBACK  "No command is shown"

@@ -4,8 +4,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "fake.h"
-#include "objects.h"
+#include "tests/unit/cli/fake.h"
+#include "tests/unit/cli/objects.h"
 
 START_TEST(test_describe_pod)
 {

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 #define RING         "{\"id\":2,\"settled\":true,\"keys\":[{\"id\":1,\"state\":\"opening\"}]}"
 #define STEP(action) .request = "POST /shoal/v1/keys", .contains = "\"" action "\""

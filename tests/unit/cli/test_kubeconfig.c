@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "fake.h"
 #include "os/file.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/cli/fake.h"
 
 #define SHOAL_CONFIG                                                                               \
     "clusters:\n"                                                                                  \

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 #define LEASE(name, holder, age)                                                                   \

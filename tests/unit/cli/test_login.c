@@ -5,8 +5,8 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "fake.h"
 #include "os/file.h"
+#include "tests/unit/cli/fake.h"
 
 #define ISSUER "https://id.example"
 #define PLUGIN "login", "--issuer-url=" ISSUER, "--client-id=shoal"

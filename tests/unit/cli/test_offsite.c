@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
 #include "model/object/volume.h"
+#include "tests/unit/cli/fake.h"
 
 #define OPERATION "POST /shoal/v1/backups/operations/"
 #define CLAIMS    "/api/v1/namespaces/default/persistentvolumeclaims"

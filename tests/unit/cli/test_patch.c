@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fake.h"
-#include "objects.h"
+#include "tests/unit/cli/fake.h"
+#include "tests/unit/cli/objects.h"
 
 #define WEB "/apis/apps/v1/namespaces/default/deployments/web"
 

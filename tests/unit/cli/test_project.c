@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "fake.h"
-#include "project/up_reach.h"
+#include "src/cli/project/up_reach.h"
+#include "tests/unit/cli/fake.h"
 
 #define CORE     "/api/v1/namespaces/default/"
 #define METADATA "\"metadata\":{\"uid\":\"1\",\"name\":"

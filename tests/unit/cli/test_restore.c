@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 #define NAMESPACE  "/api/v1/namespaces/shop"
 #define DEPLOYMENT "/apis/apps/v1/namespaces/shop/deployments"

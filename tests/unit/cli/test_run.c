@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "fake.h"
+#include "tests/unit/cli/fake.h"
 
 START_TEST(a_dry_run_prints_the_objects)
 {

@@ -7,10 +7,10 @@
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
-#include "output/table.h"
-#include "pods/service_port.h"
-#include "ssh/remote.h"
+#include "src/cli/output/output.h"
+#include "src/cli/output/table.h"
+#include "src/cli/pods/service_port.h"
+#include "src/cli/ssh/remote.h"
 
 #define S ((uint64_t)1000)
 #define M (60 * S)

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "fake.h"
-#include "objects.h"
+#include "tests/unit/cli/fake.h"
+#include "tests/unit/cli/objects.h"
 
 #define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
 #define CLAIM                                                                                      \

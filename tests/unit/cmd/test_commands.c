@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cmd_internal.h"
 #include "seal/random.h"
+#include "src/cmd/cmd_internal.h"
 #include "transport/token_file.h"
 
 struct run {

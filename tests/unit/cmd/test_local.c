@@ -4,8 +4,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "local/local.h"
 #include "os/file.h"
+#include "src/cmd/local/local.h"
 
 static bool routes_ten(const struct address *subnet, uint8_t prefix_bits)
 {

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cmd_internal.h"
+#include "src/cmd/cmd_internal.h"
 
 #define LARGE_BYTES ((size_t)3 << 20)
 

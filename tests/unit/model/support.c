@@ -1,4 +1,4 @@
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #include <check.h>
 #include <dirent.h>

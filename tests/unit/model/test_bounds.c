@@ -9,7 +9,7 @@
 #include "model/pipeline/pipeline.h"
 #include "model/schema/limits.h"
 #include "model/schema/schema.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define DIGEST "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 

@@ -8,7 +8,7 @@
 #include "model/decode/workload.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/identity.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define OBJECT(version, kind, rest)                                                                \
     "{apiVersion: " version ", kind: " kind ", metadata: {name: a}, " rest "}"

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/cel.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define DIRECTORY    MANIFESTS "/../cel/"
 #define STEPS        20000000

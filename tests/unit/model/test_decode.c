@@ -7,7 +7,7 @@
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
 #include "model/object/generation.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 static struct model_workload workload_of(const char *text)
 {

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define NGINX "nginx.ingress.kubernetes.io/"
 #define PATH_X                                                                                     \

@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 static void compare_or_write(const char *yaml_path, const struct buf *description)
 {

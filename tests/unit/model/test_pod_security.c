@@ -8,7 +8,7 @@
 #include "model/admission/grants.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 enum { BASELINE = MODEL_POD_SECURITY_BASELINE, RESTRICTED = MODEL_POD_SECURITY_RESTRICTED };
 

@@ -10,7 +10,7 @@
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
 #include "model/encoding/yaml_writer.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define ROUNDS_COUNT 40
 

@@ -10,7 +10,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/patch/managed_fields.h"
 #include "model/patch/patch.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 struct subject {
     json_t *config;

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define FIELDS_MAX 128
 

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../../src/model/schema/tables.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
-#include "support.h"
+#include "src/model/schema/tables.h"
+#include "tests/unit/model/support.h"
 
 #define OBJECTS_MAX 512
 

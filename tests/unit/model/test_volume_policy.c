@@ -8,7 +8,7 @@
 #include "model/object/replication.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
-#include "support.h"
+#include "tests/unit/model/support.h"
 
 #define CLAIM(annotations)                                                                         \
     "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"annotations\":"     \

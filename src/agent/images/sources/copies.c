@@ -1,13 +1,13 @@
-#include "copies.h"
+#include "src/agent/images/sources/copies.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "images/images_internal.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/state/submit.h"
 
 const char *source_copy_image(const char *name, char ret_image[static IMAGE_REFERENCE_BYTES_MAX])
 {

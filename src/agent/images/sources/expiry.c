@@ -1,14 +1,14 @@
-#include "expiry.h"
+#include "src/agent/images/sources/expiry.h"
 
-#include "agent_internal.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "copies.h"
-#include "fetch_pod.h"
 #include "image/tree.h"
-#include "images/images_internal.h"
-#include "images/prune.h"
-#include "images/pulls.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/images/prune.h"
+#include "src/agent/images/pulls.h"
+#include "src/agent/images/sources/copies.h"
+#include "src/agent/images/sources/fetch_pod.h"
 
 /* A copy that is in use has its record rewritten this often. */
 #define TOUCH_MS 3600000

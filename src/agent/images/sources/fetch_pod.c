@@ -1,4 +1,4 @@
-#include "fetch_pod.h"
+#include "src/agent/images/sources/fetch_pod.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -12,13 +12,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "build/builder.h"
 #include "http/client.h"
-#include "images/images_internal.h"
-#include "jobs.h"
 #include "model/admission/limit_range.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -28,11 +25,14 @@
 #include "model/object/owner.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "podspec/objects.h"
-#include "podspec/pod_table.h"
 #include "runtime/join.h"
 #include "source/download.h"
-#include "state/submit.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/images_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/podspec/objects.h"
+#include "src/agent/podspec/pod_table.h"
+#include "src/agent/state/submit.h"
 
 #define LIMIT_CPU_MILLI    1000
 #define LIMIT_MEMORY_BYTES ((uint64_t)256 << 20)

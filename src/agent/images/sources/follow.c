@@ -1,4 +1,4 @@
-#include "follow.h"
+#include "src/agent/images/sources/follow.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "cluster/peer_request.h"
 #include "os/clock.h"
+#include "src/agent/cluster/peer_request.h"
 
 #define FOLLOW_HEAD_MS_MAX  5000
 #define FOLLOW_PAUSE_MS_MIN 25

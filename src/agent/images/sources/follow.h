@@ -3,7 +3,7 @@
 #define SHOAL_AGENT_IMAGES_SOURCES_FOLLOW_H
 
 #include "image/tree.h"
-#include "images/peer_source.h"
+#include "src/agent/images/peer_source.h"
 
 #define FOLLOW_HOLDERS_MAX 16
 /* A transfer fails if a peer cannot be reached, or sends none of its copy, for this long. */

@@ -1,22 +1,22 @@
-#include "receive.h"
+#include "src/agent/images/sources/receive.h"
 
 #include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "copies.h"
-#include "fetch_pod.h"
-#include "follow.h"
 #include "image/digest.h"
 #include "image/repair.h"
 #include "os/clock.h"
 #include "os/space.h"
 #include "source/download.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/images/sources/copies.h"
+#include "src/agent/images/sources/fetch_pod.h"
+#include "src/agent/images/sources/follow.h"
 
 /* Nodes that join the queue together learn of each other within this time. If they do not, the
  * second download stops as soon as they do. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_IMAGES_SOURCES_RECEIVE_H
 #define SHOAL_AGENT_IMAGES_SOURCES_RECEIVE_H
 
-#include "images/fetch.h"
+#include "src/agent/images/fetch.h"
 
 /* Implements fetch_image() for a request with `source`. */
 int source_receive(struct agent *agent, const struct fetch_request *request,

@@ -1,20 +1,20 @@
-#include "predecessor.h"
+#include "src/agent/volumes/transfer/predecessor.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "cluster/peer_request.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/object/volume_copy.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_request.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/volumes/volume_facts.h"
 #include "volume/replica.h"
 #include "volume/volume.h"
-#include "volumes/volume_facts.h"
 
 #define LISTING_MS_MAX    3000
 #define LISTING_BYTES_MAX ((size_t)4 << 20)

@@ -1,20 +1,20 @@
-#include "volumes/transfer.h"
+#include "src/agent/volumes/transfer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/peer_request.h"
-#include "fetch.h"
 #include "model/encoding/json_field.h"
-#include "volume_receive.h"
-#include "volumes/pvc.h"
-#include "volumes/pvc_storage.h"
-#include "volumes/volume_reservation.h"
-#include "volumes/volumes_internal.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_request.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/transfer/fetch.h"
+#include "src/agent/volumes/transfer/volume_receive.h"
+#include "src/agent/volumes/volume_reservation.h"
+#include "src/agent/volumes/volumes_internal.h"
 
 #define ATTEMPTS_MAX     50
 #define ATTEMPT_MS       200

@@ -1,25 +1,25 @@
-#include "transfer_send.h"
+#include "src/agent/volumes/transfer/transfer_send.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster/peer_request.h"
-#include "fetch.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "os/file.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/cluster/peer_request.h"
+#include "src/agent/volumes/capture.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/transfer/fetch.h"
+#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/transfer/volume_stream.h"
 #include "volume/receipt.h"
 #include "volume/sender.h"
-#include "volume_send.h"
-#include "volume_stream.h"
-#include "volumes/capture.h"
-#include "volumes/pvc.h"
 
 struct sending {
     struct agent *agent;

@@ -1,10 +1,10 @@
 /* A move first copies the data while the pods still run. Once they have stopped, it fetches the
  * last delta and promotes the copy. If there can be no delta, it streams the whole volume. */
-#include "volume_receive.h"
+#include "src/agent/volumes/transfer/volume_receive.h"
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "model/validation/canonical.h"
+#include "src/agent/agent_internal.h"
 #include "volume/import.h"
 
 /* The early copy is repeated until a round is this small, since the next one would not be. */

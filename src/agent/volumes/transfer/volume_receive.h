@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_TRANSFER_VOLUME_RECEIVE_H
 #define SHOAL_AGENT_VOLUMES_TRANSFER_VOLUME_RECEIVE_H
 
-#include "fetch.h"
+#include "src/agent/volumes/transfer/fetch.h"
 
 /* Runs REPLICA_PRECOPY. Fails with ERROR_UNSUPPORTED if the move can proceed without it. */
 int volume_receive_early(struct fetch *fetch, struct error *error);

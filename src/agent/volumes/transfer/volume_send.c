@@ -1,20 +1,20 @@
-#include "volume_send.h"
+#include "src/agent/volumes/transfer/volume_send.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/stream.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/transfer/volume_stream.h"
+#include "src/agent/volumes/volume_reservation.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
-#include "volume_stream.h"
-#include "volumes/pvc.h"
-#include "volumes/volume_reservation.h"
 
 static int check_data(struct agent *agent, const char *claim_key,
                       const struct model_binding *binding, bool is_moving, struct error *error)

@@ -1,13 +1,13 @@
-#include "volume_stream.h"
+#include "src/agent/volumes/transfer/volume_stream.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "jobs.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
 
 /* Freed when the job has ended and both handles are closed. */
 struct volume_stream {

@@ -1,4 +1,4 @@
-#include "findings.h"
+#include "src/agent/volumes/usage/findings.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,26 +1,26 @@
-#include "monitor.h"
+#include "src/agent/volumes/usage/monitor.h"
 
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent_internal.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "findings.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/quantity.h"
 #include "runtime/runtime.h"
-#include "state/problems.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/jobs.h"
+#include "src/agent/state/problems.h"
+#include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/usage/findings.h"
+#include "src/agent/volumes/volume_review.h"
+#include "src/agent/volumes/volumes_internal.h"
 #include "volume/disk.h"
 #include "volume/filesystem.h"
 #include "volume/state.h"
-#include "volumes/pvc.h"
-#include "volumes/pvc_storage.h"
-#include "volumes/volume_review.h"
-#include "volumes/volumes_internal.h"
 
 /* The pause after a survey is this many times its duration, so that it takes 2% of one thread. */
 #define SURVEY_PAUSE_FACTOR 50

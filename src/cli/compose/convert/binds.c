@@ -7,8 +7,8 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define HOST_PATH_NOTE                                                                             \
     "some paths refer to the node that runs the service, where they must exist; they are not "     \

@@ -2,8 +2,8 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 static json_t *build_secrets(struct service *service, const json_t *references)
 {

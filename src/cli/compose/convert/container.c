@@ -5,9 +5,9 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "convert/convert.h"
 #include "model/pod/ulimits.h"
 #include "model/pod/user.h"
+#include "src/cli/compose/convert/convert.h"
 
 #define HEALTH_INTERVAL_S 30 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_S  30

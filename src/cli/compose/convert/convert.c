@@ -1,4 +1,4 @@
-#include "convert/convert.h"
+#include "src/cli/compose/convert/convert.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -9,9 +9,9 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
 #include "model/load.h"
 #include "model/units/quantity.h"
+#include "src/cli/compose/load/load.h"
 
 #define HASH_SUFFIX_BYTES sizeof("-12345678")
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_COMPOSE_CONVERT_H
 #define SHOAL_COMPOSE_CONVERT_H
 
-#include "spec/spec.h"
+#include "src/cli/compose/spec/spec.h"
 
 #define NAME_BYTES_MAX 64 /* A DNS label and a NUL. */
 

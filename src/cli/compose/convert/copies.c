@@ -12,10 +12,10 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "convert/convert.h"
-#include "load/load.h"
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
 #define ENTRIES_MAX      200                 /* Files and directories. It also bounds the depth. */

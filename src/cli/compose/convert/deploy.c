@@ -1,8 +1,8 @@
 /* Converts the `deploy` section and its equivalents in the service: resources, placement and
  * updates. */
 #include "base/text.h"
-#include "convert/convert.h"
 #include "model/units/quantity.h"
+#include "src/cli/compose/convert/convert.h"
 
 #define GPU           "nvidia.com/gpu"
 #define CPU_PERIOD_US 100000 /* The kernel's default. */

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "convert/convert.h"
-#include "load/load.h"
 #include "model/pod/compose_settings.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define DEVICES_MAX 64 /* The runtime's limit. */
 

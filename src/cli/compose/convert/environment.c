@@ -2,7 +2,7 @@
  * password, so it is stored in a Secret, and the workload only refers to it. */
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "convert/convert.h"
+#include "src/cli/compose/convert/convert.h"
 
 #define KEY_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 

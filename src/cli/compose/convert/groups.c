@@ -6,10 +6,10 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "convert/convert.h"
-#include "load/load.h"
 #include "model/kind.h"
 #include "model/object/volume_group.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 bool compose_is_workload(const struct model_kind_info *kind)
 {

@@ -4,8 +4,8 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "convert/convert.h"
 #include "model/decode/service.h"
+#include "src/cli/compose/convert/convert.h"
 
 #define LISTED_PORTS_MAX 20 /* Each counts against the namespace's budget, for each name. */
 

@@ -1,5 +1,5 @@
 /* Converts the fields of a service that belong to its pod. */
-#include "convert/convert.h"
+#include "src/cli/compose/convert/convert.h"
 
 #include "base/json_foreach.h"
 #include "base/text.h"

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "convert/convert.h"
+#include "src/cli/compose/convert/convert.h"
 
 /* Each port is an item of a Service, and a set of rules on every node. */
 #define PUBLISHED_PORTS_MAX 1000

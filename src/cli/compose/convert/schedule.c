@@ -1,8 +1,8 @@
 /* Converts a service with `x-shoal.schedule` to a CronJob (docs/adr/0230). */
 #include "base/array.h"
 #include "base/json_foreach.h"
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 bool schedule_is_set(const struct service *service, const struct model_path *path)
 {

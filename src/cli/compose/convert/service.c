@@ -8,10 +8,10 @@
 #include "base/memory.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
-#include "convert/convert.h"
-#include "load/load.h"
 #include "model/object/revision.h"
 #include "model/pod/compose_settings.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define CHECKSUM_BYTES        8
 #define CHECKSUM_MEMORY_BYTES ((size_t)8 << 20)

@@ -1,7 +1,7 @@
 /* Converts the settings for model servers: sources, tokens and autoscaling (docs/adr/0279). */
 #include "base/bytes.h"
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define NGINX "nginx.ingress.kubernetes.io/"
 

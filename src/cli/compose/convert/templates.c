@@ -1,9 +1,9 @@
 /* Finds Swarm's templates, such as {{.Task.Slot}}. The node expands them, because only it knows
  * their values. */
 #include "base/json_foreach.h"
-#include "convert/convert.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/task_template.h"
+#include "src/cli/compose/convert/convert.h"
 
 bool templates_are_in(const char *text)
 {

@@ -1,11 +1,11 @@
 /* Converts a service's `volumes`. What a container writes to one must outlive its pod. */
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "convert/convert.h"
-#include "load/load.h"
 #include "model/object/volume_policy.h"
 #include "model/pod/seed_volumes.h"
 #include "model/units/quantity.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 #define CLAIM_SIZE     "1Gi" /* A PVC must specify a size, which is not enforced. */
 #define HOST_DIRECTORY "/var/lib/compose"

@@ -2,8 +2,8 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
 #include "model/validation/suggest.h"
+#include "src/cli/compose/load/load.h"
 
 static json_t *canonical_strings(struct compose_source *source, json_t *list,
                                  const struct model_path *path)

@@ -1,6 +1,6 @@
 /* Checks the rules that involve more than one value. */
 
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 #include "base/array.h"
 #include "base/json_foreach.h"

@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 static const char *const usual_files[] = {"compose.yaml", "compose.yml", "docker-compose.yml",
                                           "docker-compose.yaml", NULL};

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 #define BLANKS          " \t\v\f\r"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"

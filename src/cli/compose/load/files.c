@@ -2,8 +2,8 @@
  */
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "load/load.h"
 #include "model/encoding/yaml_modern.h"
+#include "src/cli/compose/load/load.h"
 
 #define NESTING_MAX 32 /* Of `include` and of `extends`. */
 

@@ -5,7 +5,7 @@
 #ifndef SHOAL_COMPOSE_LOAD_H
 #define SHOAL_COMPOSE_LOAD_H
 
-#include "spec/spec.h"
+#include "src/cli/compose/spec/spec.h"
 
 /* The characters in the name of a service or resource. They are also those of a ConfigMap key. */
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"

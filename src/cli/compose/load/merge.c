@@ -1,6 +1,6 @@
 /* Merges an override into a base, for several files, `extends` and `include` (compose-spec.io,
  * "Merge"). Maps are merged by key, lists are concatenated, and scalars are replaced. */
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 #include "base/json_foreach.h"
 

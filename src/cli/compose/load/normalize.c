@@ -6,7 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 static const char *const resource_sections[] = {"configs", "networks", "secrets", "volumes", NULL};
 

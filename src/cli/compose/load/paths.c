@@ -3,7 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 json_t *path_simplify(const char *path)
 {

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 /* The approximate size of a port in long syntax. */
 #define PORT_BYTES 80

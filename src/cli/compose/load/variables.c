@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "load/load.h"
+#include "src/cli/compose/load/load.h"
 
 #define NESTING_MAX  16 /* Of default values. */
 #define PROJECT_NAME "COMPOSE_PROJECT_NAME"

@@ -1,5 +1,5 @@
 /* The field table: the `build` and `deploy` sections of a service. */
-#include "spec/table.h"
+#include "src/cli/compose/spec/table.h"
 
 /* clang-format off */
 #define ONE_FILE    "the Dockerfile's `--mount` sets this"

@@ -1,5 +1,5 @@
 /* The field table: the top level, and the resources that services share. */
-#include "spec/table.h"
+#include "src/cli/compose/spec/table.h"
 
 /* clang-format off */
 static const struct spec_field external[] = {

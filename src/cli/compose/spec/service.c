@@ -1,5 +1,5 @@
 /* The field table: services. */
-#include "spec/table.h"
+#include "src/cli/compose/spec/table.h"
 
 /* clang-format off */
 #define NO_SUCH_LIMIT "pods have no such limit"

@@ -4,7 +4,7 @@
 #ifndef SHOAL_COMPOSE_SPEC_H
 #define SHOAL_COMPOSE_SPEC_H
 
-#include "source.h"
+#include "src/cli/compose/source.h"
 
 /* The type of a value. The comments give its form in the model. */
 enum spec_type {

@@ -2,8 +2,8 @@
 #ifndef SHOAL_COMPOSE_SPEC_TABLE_H
 #define SHOAL_COMPOSE_SPEC_TABLE_H
 
-#include "convert/convert.h"
-#include "load/load.h"
+#include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
 enum {
     LIST = SPEC_LIST,

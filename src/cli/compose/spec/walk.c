@@ -1,5 +1,5 @@
 #include "base/text.h"
-#include "spec/spec.h"
+#include "src/cli/compose/spec/spec.h"
 
 const struct spec_field *spec_find(const struct spec_field *fields, const char *name)
 {

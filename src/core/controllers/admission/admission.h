@@ -8,10 +8,10 @@
 #define SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 
 #include "controllers/control.h"
-#include "hooks.h"
-#include "kinds/controller.h"
-#include "reviews.h"
-#include "templates/records.h"
+#include "src/core/controllers/admission/hooks.h"
+#include "src/core/controllers/admission/reviews.h"
+#include "src/core/controllers/kinds/controller.h"
+#include "src/core/controllers/templates/records.h"
 
 struct version;
 

@@ -1,12 +1,12 @@
-#include "hooks.h"
+#include "src/core/controllers/admission/hooks.h"
 
 #include <stdio.h>
 
 #include "base/text.h"
-#include "control_internal.h"
 #include "model/admission/request.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/namespace.h"
+#include "src/core/controllers/control_internal.h"
 
 #define TYPE(plural) plural "." MODEL_ADMISSION_GROUP "//"
 #define POLICIES     TYPE("validatingadmissionpolicies")

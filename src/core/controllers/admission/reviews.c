@@ -1,4 +1,4 @@
-#include "reviews.h"
+#include "src/core/controllers/admission/reviews.h"
 
 #include <stdio.h>
 
@@ -8,9 +8,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "state/members.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A request is forgotten after this time, which is longer than several webhooks can take. */
 #define REVIEW_MS      180000

@@ -1,12 +1,12 @@
 /* Decides which slots may get a pod, from replicated state alone. */
-#include "admission.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/pod/admitted.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* ---- Matching */
 

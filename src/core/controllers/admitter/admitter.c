@@ -2,18 +2,18 @@
  * nodes step in, one after another, if nothing happens. A node admits its own pod of a DaemonSet.
  */
 
-#include "admission/admission.h"
-#include "admission/reviews.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "model/validation/canonical.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/admission/reviews.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* How long the replacement of a dead node's pod waits for webhooks, which may have died with it. */
 #define FAILOVER_WAIT_MS 2000

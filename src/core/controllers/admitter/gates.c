@@ -1,15 +1,15 @@
 /* A pod with schedulingGates, or for another scheduler, is a Pending pod (pods/pending.h) from the
  * start, so that a controller can remove the gates or bind it. It is then copied into a new record.
  */
-#include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
-#include "pods/pending.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/pods/pending.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* The retry interval while the Pod's name is taken, or the store rejects a write. */
 #define RETRY_MS 1000

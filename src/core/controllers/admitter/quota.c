@@ -1,10 +1,10 @@
 /* Checks that a pod, as webhooks mutated it, fits its namespace's quotas. */
 #include "model/admission/quota.h"
-#include "admission/admission.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct check {
     const struct reconcile_context *ctx;

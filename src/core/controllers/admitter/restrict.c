@@ -1,10 +1,10 @@
 /* Holds back the pods that are not admitted, and has them admitted. */
-#include "admission/admission.h"
 #include "base/memory.h"
 #include "model/pod/admitted.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* A paused rollout refills a slot with its previous template. An edit that takes the current
  * template out of a hook's selectors must not let such a pod evade the hook. */

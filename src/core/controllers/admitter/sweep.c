@@ -3,12 +3,12 @@
  * a record can arrive before its assignment, so it must be unused in two sweeps in a row. */
 #include <stdlib.h>
 
-#include "admission/admission.h"
 #include "base/compare.h"
 #include "base/memory.h"
-#include "state/members.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define SWEEP_MS 30000
 /* Limits the deletions of one sweep. */

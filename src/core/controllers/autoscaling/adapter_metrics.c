@@ -6,12 +6,12 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "metrics.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
-#include "usage_cache.h"
+#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/autoscaling/usage_cache.h"
 
 /* Within these limits, the products in `scaling_propose` do not overflow. */
 #define TARGET_MAX (UINT64_C(1) << 30)

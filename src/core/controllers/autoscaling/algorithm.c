@@ -1,4 +1,4 @@
-#include "algorithm.h"
+#include "src/core/controllers/autoscaling/algorithm.h"
 
 #include "base/assert.h"
 

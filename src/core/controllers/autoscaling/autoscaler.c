@@ -1,19 +1,19 @@
 /* The HorizontalPodAutoscaler controller. Each node reports its pods' usage to the autoscaler's
  * coordinator, which decides the replica count (proto/placement.md 8). */
-#include "autoscaler.h"
+#include "src/core/controllers/autoscaling/autoscaler.h"
 
 #include <string.h>
 
-#include "metrics.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "usage_cache.h"
+#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/autoscaling/usage_cache.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* How long pods may take to start in a workload without progressDeadlineSeconds. This is the
  * default of that field. */

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 #define SHOAL_CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 
-#include "control_internal.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 /* The contents of a ScaleDecision. */
 struct decision {

@@ -3,16 +3,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "autoscaler.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
-#include "scale_target.h"
-#include "state/members.h"
-#include "writes/writer.h"
+#include "src/core/controllers/autoscaling/autoscaler.h"
+#include "src/core/controllers/autoscaling/scale_target.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Minimum interval between writes that only refresh the displayed metrics. Every write goes to all
  * nodes. */

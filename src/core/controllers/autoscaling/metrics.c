@@ -1,4 +1,4 @@
-#include "metrics.h"
+#include "src/core/controllers/autoscaling/metrics.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,9 +10,9 @@
 #include "model/object/scale_decision.h"
 #include "model/pod/sizes.h"
 #include "model/units/quantity.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "usage_cache.h"
+#include "src/core/controllers/autoscaling/usage_cache.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* ---- Pod usage */
 

@@ -5,10 +5,10 @@
 
 #include <jansson.h>
 
-#include "algorithm.h"
 #include "model/decode/workload.h"
-#include "objects/object_controller.h"
-#include "scale_target.h"
+#include "src/core/controllers/autoscaling/algorithm.h"
+#include "src/core/controllers/autoscaling/scale_target.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 struct metric_context {
     const struct object_view *view;

@@ -1,4 +1,4 @@
-#include "scale_target.h"
+#include "src/core/controllers/autoscaling/scale_target.h"
 
 #include <stdio.h>
 #include <string.h>

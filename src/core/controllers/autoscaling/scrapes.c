@@ -1,8 +1,8 @@
 /* Lists the metrics that this node should scrape from its pods (proto/placement.md 8.2). */
-#include "autoscaler.h"
-#include "metrics.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/autoscaling/autoscaler.h"
+#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Any number of autoscalers can name one target, and each pod gets a copy of each identifier. */
 #define METRICS_PER_WORKLOAD_MAX 8

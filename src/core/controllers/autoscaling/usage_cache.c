@@ -1,4 +1,4 @@
-#include "usage_cache.h"
+#include "src/core/controllers/autoscaling/usage_cache.h"
 
 #include <string.h>
 

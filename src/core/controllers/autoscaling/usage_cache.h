@@ -6,8 +6,8 @@
 
 #include <jansson.h>
 
-#include "algorithm.h"
 #include "base/tree.h"
+#include "src/core/controllers/autoscaling/algorithm.h"
 #include "wire/wire.h"
 
 /* Limits the usages, the request rates and the metric values separately. Further ones are dropped.

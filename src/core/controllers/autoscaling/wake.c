@@ -3,18 +3,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "autoscaler.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
-#include "scale_target.h"
-#include "state/members.h"
-#include "state/owner_index.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "writes/writer.h"
+#include "src/core/controllers/autoscaling/autoscaler.h"
+#include "src/core/controllers/autoscaling/scale_target.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Writes a decision on any node. It keeps the metrics that users see. */
 static void override_decision(const struct reconcile_context *ctx,

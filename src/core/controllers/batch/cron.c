@@ -1,4 +1,4 @@
-#include "cron.h"
+#include "src/core/controllers/batch/cron.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,14 +7,14 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "batch/run_outcomes.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
-#include "state/owner_index.h"
-#include "state/progress_records.h"
-#include "writes/writer.h"
+#include "src/core/controllers/batch/run_outcomes.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/writes/writer.h"
 
 #define MINUTE_DIGITS_MAX 10
 #define MINUTE_MS         60000

@@ -5,7 +5,7 @@
 #ifndef SHOAL_CONTROLLERS_BATCH_CRON_H
 #define SHOAL_CONTROLLERS_BATCH_CRON_H
 
-#include "objects/object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 enum schedule_state { SCHEDULE_ACTIVE, SCHEDULE_SUCCEEDED, SCHEDULE_FAILED };
 

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "batch/cron.h"
 #include "model/encoding/json_slice.h"
-#include "state/progress_records.h"
+#include "src/core/controllers/batch/cron.h"
+#include "src/core/controllers/state/progress_records.h"
 
 #define ANNOTATION_TIME "batch.kubernetes.io/cronjob-scheduled-timestamp"
 

@@ -3,15 +3,15 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "batch/run_outcomes.h"
-#include "kinds/job.h"
-#include "kinds/job_policy.h"
 #include "model/object/job.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
-#include "objects/object_controller.h"
-#include "state/workloads.h"
-#include "workload/attempts.h"
+#include "src/core/controllers/batch/run_outcomes.h"
+#include "src/core/controllers/kinds/job.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/attempts.h"
 
 /* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */
 #define RECORDED_MS 1000

@@ -8,8 +8,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "batch/step_reuse.h"
-#include "kinds/controller.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
@@ -18,8 +16,10 @@
 #include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/progress_records.h"
+#include "src/core/controllers/batch/step_reuse.h"
+#include "src/core/controllers/kinds/controller.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/progress_records.h"
 
 /* Maximum interval between reconciliations of a PipelineRun. A finished run is reconciled once
  * more, in case a node with stale data wrote its last status and then died. */

@@ -1,14 +1,14 @@
-#include "batch/run_outcomes.h"
+#include "src/core/controllers/batch/run_outcomes.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"
 #include "base/text.h"
-#include "kinds/job.h"
 #include "model/object/failure_record.h"
 #include "model/object/owner.h"
-#include "state/workloads.h"
+#include "src/core/controllers/kinds/job.h"
+#include "src/core/controllers/state/workloads.h"
 #include "store/count.h"
 
 #define OUTCOME_MINUTE_MS 60000

@@ -5,7 +5,7 @@
 #define SHOAL_CONTROLLERS_BATCH_RUN_OUTCOMES_H
 
 #include "model/units/cron.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 struct run_outcomes {
     char key[MODEL_KEY_TEXT_BYTES_MAX];

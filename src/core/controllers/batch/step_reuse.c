@@ -1,4 +1,4 @@
-#include "step_reuse.h"
+#include "src/core/controllers/batch/step_reuse.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,10 +5,10 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "control_internal.h"
 #include "model/pipeline/grid.h"
-#include "objects/object_controller.h"
-#include "state/progress_records.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/progress_records.h"
 
 /* On success, appends the containers' termination messages. On failure, appends the first failed
  * container's reason, as in "Error (exit code 3): no such file". */

@@ -1,14 +1,14 @@
-#include "candidates/affinity.h"
+#include "src/core/controllers/candidates/affinity.h"
 
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* The ordinal of a new pod whose slot is not known. No real pod has it. */
 #define UNKNOWN_ORDINAL SLOTS_MAX

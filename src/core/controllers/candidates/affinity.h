@@ -5,10 +5,10 @@
 #define SHOAL_CONTROLLERS_CANDIDATES_AFFINITY_H
 
 #include "controllers/control.h"
-#include "kinds/controller.h"
 #include "model/kube/shoal.h"
 #include "placement/topology.h"
-#include "templates/profiles.h"
+#include "src/core/controllers/kinds/controller.h"
+#include "src/core/controllers/templates/profiles.h"
 
 struct reconcile_context;
 

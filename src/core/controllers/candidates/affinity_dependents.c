@@ -1,8 +1,8 @@
 /* Finds the workloads that inter-pod rules may tie to each other, without visiting their pods. */
-#include "admission/admission.h"
 #include "base/bytes.h"
-#include "candidates/affinity.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/affinity.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Delay before notifying dependent workloads, to batch changes to several pods. */
 #define NOTIFY_DELAY_MS 5

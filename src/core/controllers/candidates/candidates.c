@@ -1,16 +1,16 @@
 /* Finds the candidate nodes for a workload and counts its replicas on each. Replicas are spread
  * over nodes first, then over zones, then by load (proto/placement.md 1). */
 
-#include "candidates/candidates.h"
+#include "src/core/controllers/candidates/candidates.h"
 #include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "controllers/source_names.h"
 #include "model/object/source_copy.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's
  * replicas on the node, then the node's load. Higher is better for each. */

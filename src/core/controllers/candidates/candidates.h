@@ -2,9 +2,9 @@
 #ifndef SHOAL_CONTROLLERS_CANDIDATES_CANDIDATES_H
 #define SHOAL_CONTROLLERS_CANDIDATES_CANDIDATES_H
 
-#include "affinity.h"
-#include "control_internal.h"
-#include "templates/templates.h"
+#include "src/core/controllers/candidates/affinity.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* ---- candidates.c */
 /* Maximum distinct zones. All further zones count as one. */

@@ -1,9 +1,9 @@
 /* Publishes why this node does not take a pod (proto/placement.md 2). */
 #include "base/bytes.h"
-#include "candidates/candidates.h"
-#include "state/pods.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
 
 bool decline_is_rejection(const struct wire_decline *decline)
 {

@@ -2,16 +2,16 @@
  * (proto/placement.md). */
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/memory.h"
-#include "candidates/candidates.h"
-#include "candidates/room.h"
-#include "claims/constraints.h"
 #include "model/pod/admitted.h"
-#include "state/members.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
  * turn. */

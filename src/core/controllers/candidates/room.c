@@ -1,14 +1,14 @@
-#include "candidates/room.h"
+#include "src/core/controllers/candidates/room.h"
 
 #include <stdio.h>
 
 #include "base/bytes.h"
 #include "base/minmax.h"
-#include "candidates/candidates.h"
 #include "controllers/priority.h"
-#include "state/tracked_volumes.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct node_reader {
     const struct control *control;

@@ -3,8 +3,8 @@
 #ifndef SHOAL_CONTROLLERS_CANDIDATES_ROOM_H
 #define SHOAL_CONTROLLERS_CANDIDATES_ROOM_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct preferences;
 

@@ -1,14 +1,11 @@
 /* Constrains a pod to the node that has the data of its PersistentVolumeClaims. */
-#include "claims/constraints.h"
+#include "src/core/controllers/claims/constraints.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "claims/duplicates.h"
-#include "claims/matching.h"
-#include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "model/object/finalizers.h"
@@ -17,7 +14,10 @@
 #include "model/object/volume_copy.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
-#include "state/members.h"
+#include "src/core/controllers/claims/duplicates.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/claims/siblings.h"
+#include "src/core/controllers/state/members.h"
 
 /* The cost of reading one PVC's binding, added to `read_bytes`. */
 #define BINDING_BYTES 128

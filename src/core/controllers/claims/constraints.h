@@ -3,10 +3,10 @@
 #define SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
 
 #include "base/buf.h"
-#include "claims/drivers.h"
 #include "controllers/control.h"
 #include "model/decode/workload.h"
 #include "model/object/volume.h"
+#include "src/core/controllers/claims/drivers.h"
 #include "store/objects.h"
 
 struct control_workload;

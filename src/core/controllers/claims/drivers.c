@@ -1,15 +1,15 @@
-#include "claims/drivers.h"
+#include "src/core/controllers/claims/drivers.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "claims/matching.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
 #include "model/units/quantity.h"
 #include "placement/eligibility.h"
+#include "src/core/controllers/claims/matching.h"
 #include "store/loops.h"
 
 static const struct store_object *cluster_object(const struct store *store, enum model_kind kind,

@@ -1,11 +1,11 @@
-#include "claims/duplicates.h"
+#include "src/core/controllers/claims/duplicates.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "control_internal.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/control_internal.h"
 
 /* All stored PVCs with one name. */
 struct duplicates {

@@ -1,15 +1,15 @@
-#include "claims/external.h"
+#include "src/core/controllers/claims/external.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "claims/constraints.h"
-#include "claims/matching.h"
 #include "controllers/storage_classes.h"
 #include "model/object/owner.h"
-#include "state/members.h"
-#include "state/pods.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
 
 /* Returns true if the PVC has an external volume, or is about to get one. */
 static bool describe_external(const struct control_view *view, const struct store_object *pvc,

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_CLAIMS_EXTERNAL_H
 #define SHOAL_CONTROLLERS_CLAIMS_EXTERNAL_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Lists those of the slot's pod in the order of their names, without `volume_id`. Returns NULL if
  * there are none. Free the result with `mem_free`. */

@@ -1,4 +1,4 @@
-#include "claims/matching.h"
+#include "src/core/controllers/claims/matching.h"
 
 #include <stdio.h>
 #include <string.h>

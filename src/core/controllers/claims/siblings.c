@@ -1,4 +1,4 @@
-#include "claims/siblings.h"
+#include "src/core/controllers/claims/siblings.h"
 
 #include <string.h>
 

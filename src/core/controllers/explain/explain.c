@@ -6,15 +6,15 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "candidates/room.h"
-#include "scheduling/scheduling.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
-#include "status/pending_reason.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/pending_reason.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* Maximum slots listed per workload. Slots without a Ready pod come first. */
 #define SLOTS_SHOWN_MAX 50

@@ -7,15 +7,15 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "claims/constraints.h"
 #include "model/object/scale_decision.h"
-#include "scheduling/scheduling.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/kept_slots.h"
-#include "workload/workload.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/kept_slots.h"
+#include "src/core/controllers/workload/workload.h"
 
 #define PODS_SHOWN_MAX 1000
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "candidates/room.h"
 #include "model/encoding/json_field.h"
-#include "state/members.h"
-#include "state/workloads.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Each item's reason takes a pass over the nodes. */
 #define ITEMS_MAX 10

@@ -1,4 +1,4 @@
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 #include "base/array.h"
 #include "base/memory.h"

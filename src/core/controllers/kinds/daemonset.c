@@ -1,5 +1,5 @@
 /* The DaemonSet controller: one pod on each eligible node. Each node is one slot. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

@@ -3,8 +3,8 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
-#include "kinds/controller.h"
 #include "model/encoding/json_field.h"
+#include "src/core/controllers/kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

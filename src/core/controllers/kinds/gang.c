@@ -1,4 +1,4 @@
-#include "kinds/gang.h"
+#include "src/core/controllers/kinds/gang.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_KINDS_GANG_H
 #define SHOAL_CONTROLLERS_KINDS_GANG_H
 
-#include "controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 /* Returns true if an attempt has begun and is not over. */
 static inline bool gang_is_running(const struct gang_attempts *gang, boot_ms_t now_boot_ms)

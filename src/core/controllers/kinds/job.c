@@ -10,12 +10,12 @@
 #include "base/backoff.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "kinds/gang.h"
-#include "kinds/job.h"
-#include "kinds/job_policy.h"
 #include "model/encoding/json_field.h"
-#include "state/index_ranges.h"
-#include "state/workloads.h"
+#include "src/core/controllers/kinds/gang.h"
+#include "src/core/controllers/kinds/job.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/state/index_ranges.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Initial retry delay after a pod fails, as in Kubernetes. It doubles with each failure. */
 #define RETRY_MS     10000

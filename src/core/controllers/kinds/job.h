@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_KINDS_JOB_H
 #define SHOAL_CONTROLLERS_KINDS_JOB_H
 
-#include "control_internal.h"
-#include "controller.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/kinds/controller.h"
 
 #define RESULT_COMPLETE "Complete"
 

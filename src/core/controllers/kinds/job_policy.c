@@ -1,4 +1,4 @@
-#include "kinds/job_policy.h"
+#include "src/core/controllers/kinds/job_policy.h"
 
 #include "base/bytes.h"
 

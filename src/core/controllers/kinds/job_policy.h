@@ -3,7 +3,7 @@
 #define SHOAL_CONTROLLERS_KINDS_JOB_POLICY_H
 
 #include "model/decode/workload.h"
-#include "state/index_ranges.h"
+#include "src/core/controllers/state/index_ranges.h"
 #include "wire/wire.h"
 
 /* Returns true if the pod was evicted rather than exiting by itself. */

@@ -1,5 +1,5 @@
 /* The controller for standalone Pods: one slot, whose pod has the object's name. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

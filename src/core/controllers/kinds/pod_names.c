@@ -1,5 +1,5 @@
 /* Builds the names of pods. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 void name_prefix(const struct model_workload *spec, size_t more_chars, struct buf *name)
 {

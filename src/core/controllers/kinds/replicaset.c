@@ -1,6 +1,6 @@
 /* The controller for user-created ReplicaSets and ReplicationControllers. A template change affects
  * only pods that are created later. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

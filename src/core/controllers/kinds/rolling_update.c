@@ -6,7 +6,7 @@
  *
  * All other slots run only their base, so failures cannot spread a broken template. A node whose
  * view is late finds more outdated slots ahead of its own, and waits. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 uint32_t replicas_to_run(const struct workload_view *workload)
 {

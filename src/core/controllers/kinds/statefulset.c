@@ -9,7 +9,7 @@
  *
  * A pod that is not serving is replaced however many are missing, so that a new template repairs a
  * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 /* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000

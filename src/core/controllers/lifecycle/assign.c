@@ -1,24 +1,24 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "candidates/candidates.h"
-#include "candidates/room.h"
-#include "claims/constraints.h"
-#include "claims/external.h"
-#include "lifecycle/lifecycle.h"
-#include "lifecycle/phase.h"
-#include "state/disk_wait.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/external.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/state/disk_wait.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 #include "store/limits.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
 
 /* Time for a new assignment to reach competing nodes: a LAN round trip plus 20 ms of gossip
  * delay. */

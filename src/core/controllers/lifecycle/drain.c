@@ -4,9 +4,9 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "controllers/pod_use.h"
-#include "lifecycle/lifecycle.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
  * lets that node's proxy catch up and in-flight connections arrive, even under load. */

@@ -1,14 +1,14 @@
 /* A pod that is stopped for its lease is replaced by a new one, whose containers have never
  * restarted. Its assignment therefore carries a count, which the API adds to their restarts. */
-#include "lease_stops.h"
+#include "src/core/controllers/lifecycle/lease_stops.h"
 
 #include <stdio.h>
 
 #include "base/bytes.h"
 #include "base/text.h"
 #include "controllers/lease_stops.h"
-#include "lifecycle/phase.h"
 #include "model/units/timestamp.h"
+#include "src/core/controllers/lifecycle/phase.h"
 
 #define REPORTED_MS 3600000
 

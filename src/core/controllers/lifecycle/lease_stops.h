@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_LIFECYCLE_LEASE_STOPS_H
 #define SHOAL_CONTROLLERS_LIFECYCLE_LEASE_STOPS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Logs the stop of a local pod, reports it as a problem, and counts it in `assignment`, which the
  * caller publishes. */

@@ -27,13 +27,13 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "claims/constraints.h"
-#include "lifecycle/lease_stops.h"
-#include "lifecycle/lifecycle.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/lifecycle/lease_stops.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/replication.h"
 
 struct control_lease {
     TAILQ_ENTRY(control_lease) link;

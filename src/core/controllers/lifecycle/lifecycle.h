@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 #define SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Lease duration, and thus the delay before a dead node's pod can be replaced. A shorter lease
  * would stop pods during shorter partitions. */

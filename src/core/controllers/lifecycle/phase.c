@@ -1,4 +1,4 @@
-#include "lifecycle/phase.h"
+#include "src/core/controllers/lifecycle/phase.h"
 
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -7,13 +7,13 @@
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
-#include "objects/object_controller.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "status/permits.h"
-#include "templates/templates.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/permits.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* A deleted Pod without an assignment fails after this time, in which one can still arrive. */
 #define ABSENT_MS 5000

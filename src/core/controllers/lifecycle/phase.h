@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_LIFECYCLE_PHASE_H
 #define SHOAL_CONTROLLERS_LIFECYCLE_PHASE_H
 
-#include "status/pod_record.h"
+#include "src/core/controllers/status/pod_record.h"
 
 /* The reasons of Kubernetes' DisruptionTarget condition. */
 #define CAUSE_EVICTION   "EvictionByEvictionAPI"

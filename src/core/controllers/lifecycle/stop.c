@@ -3,13 +3,13 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "lifecycle/lifecycle.h"
-#include "lifecycle/phase.h"
-#include "state/disk_wait.h"
-#include "state/pods.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/state/disk_wait.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/replication.h"
 
 static void pod_free(struct control *control, struct control_pod *pod)
 {

@@ -13,10 +13,10 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
-#include "object_controller.h"
-#include "state/members.h"
-#include "state/owner_index.h"
-#include "state/workloads.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Delay before a pass resumes after it has used up its budget. */
 #define PAUSE_MS 20

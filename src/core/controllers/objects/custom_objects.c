@@ -1,7 +1,7 @@
 /* An object records the name and UID of the definition that admitted it. It is deleted only if this
  * node has seen the deletion of that UID, and a deletion of that name began after the object was
  * created. A missing definition proves nothing, because it may still be in transit. */
-#include "custom_objects.h"
+#include "src/core/controllers/objects/custom_objects.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "model/custom/object.h"
 #include "model/object/finalizers.h"
-#include "state/custom_resources.h"
+#include "src/core/controllers/state/custom_resources.h"
 #include "store/deleted_version.h"
 #include "store/hlc.h"
 #include "store/loops.h"

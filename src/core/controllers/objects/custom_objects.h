@@ -3,7 +3,7 @@
 #define SHOAL_CONTROLLERS_OBJECTS_CUSTOM_OBJECTS_H
 
 #include "model/object/owner.h"
-#include "object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 /* Advances `prefix`, which starts as "", to that of the namespace's objects of the next custom
  * resource. Returns false at the end. O(log n). */

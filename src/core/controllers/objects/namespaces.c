@@ -1,12 +1,12 @@
-#include "namespaces.h"
+#include "src/core/controllers/objects/namespaces.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "custom_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
+#include "src/core/controllers/objects/custom_objects.h"
 #include "store/assignments.h"
 #include "store/hlc.h"
 #include "store/loops.h"

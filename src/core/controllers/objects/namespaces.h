@@ -4,7 +4,7 @@
 #ifndef SHOAL_CONTROLLERS_OBJECTS_NAMESPACES_H
 #define SHOAL_CONTROLLERS_OBJECTS_NAMESPACES_H
 
-#include "object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 extern const struct object_controller object_controller_namespaces;
 

@@ -12,8 +12,8 @@
 #include <jansson.h>
 
 #include "controllers/control.h"
-#include "kinds/controller.h"
 #include "model/kube/shoal.h"
+#include "src/core/controllers/kinds/controller.h"
 #include "store/objects.h"
 
 /* `struct object_view` is the object being reconciled. It is valid until the first write. */

@@ -8,8 +8,8 @@
 #include "base/text.h"
 #include "model/object/reseal.h"
 #include "model/pod/config_refs.h"
-#include "object_controller.h"
-#include "state/workloads.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define RESTART_ANNOTATION "shoal.dev/restart-on-change"
 /* Template annotation that holds the version of the ConfigMap or Secret change that caused the last

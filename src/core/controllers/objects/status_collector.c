@@ -1,4 +1,4 @@
-#include "status_collector.h"
+#include "src/core/controllers/objects/status_collector.h"
 
 #include "base/text.h"
 #include "model/object/owner.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_OBJECTS_STATUS_COLLECTOR_H
 #define SHOAL_CONTROLLERS_OBJECTS_STATUS_COLLECTOR_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Returns true if `object` is a status that does not belong to a current stored object. */
 bool status_collector_concerns(const struct store *store, const struct store_object *object);

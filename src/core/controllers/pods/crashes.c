@@ -1,4 +1,4 @@
-#include "pods/crashes.h"
+#include "src/core/controllers/pods/crashes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/object/failure_record.h"
-#include "state/workloads.h"
-#include "writes/writer.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* A container that exits sooner has failed to start, for example because its database is not up
  * yet. That problem ends as soon as the pod is Ready. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_PODS_CRASHES_H
 #define SHOAL_CONTROLLERS_PODS_CRASHES_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 struct crash {
     char pod[MODEL_NAME_CHARS_MAX + 1], container[MODEL_NAME_CHARS_MAX + 1], template[17];

@@ -2,11 +2,11 @@
  * Kubernetes, its slot becomes free, and its assignment stays for a while so that users can see
  * what happened. A controller opts out with `failed_keeps_slot`. */
 #include "base/memory.h"
-#include "lifecycle/lifecycle.h"
-#include "pods/pods.h"
-#include "state/assignment_order.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* How long a failed pod stays visible: enough for an operator to find it, without cluttering
  * `status`. */

@@ -1,13 +1,13 @@
-#include "pending.h"
+#include "src/core/controllers/pods/pending.h"
 
-#include "admission/admission.h"
 #include "base/bytes.h"
-#include "candidates/candidates.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* How long a slot must be vacant, so that a volume or a node that is about to arrive causes no
  * write. The pod must still reach all nodes before one of them preempts for it, after 1 s. */

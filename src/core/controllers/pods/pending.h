@@ -7,8 +7,8 @@
 #ifndef SHOAL_CONTROLLERS_PODS_PENDING_H
 #define SHOAL_CONTROLLERS_PODS_PENDING_H
 
-#include "candidates/candidates.h"
-#include "control_internal.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Stores the pod of `record`, which must have a `pod_uid` and a `workload`. Returns false if it
  * cannot. */

@@ -4,9 +4,9 @@
 
 #include "base/text.h"
 #include "model/object/owner.h"
-#include "state/workloads.h"
-#include "status/permits.h"
-#include "writes/writer.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/permits.h"
+#include "src/core/controllers/writes/writer.h"
 
 void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_PODS_PODS_H
 #define SHOAL_CONTROLLERS_PODS_PODS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* ---- failed.c: failed pods that give up their slots */
 /* Removes failed local pods. The last one of each slot stays visible for a while. */

@@ -1,4 +1,4 @@
-#include "pods/quota_wait.h"
+#include "src/core/controllers/pods/quota_wait.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,8 +10,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 #include "store/count.h"
 
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */

@@ -1,15 +1,15 @@
 /* Has the local pods of a gang join its attempts and leave them (proto/placement.md 17). */
 #include "base/bytes.h"
-#include "claims/constraints.h"
 #include "controllers/gangs.h"
-#include "kinds/gang.h"
-#include "kinds/job.h"
-#include "lifecycle/lifecycle.h"
-#include "pods/pods.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/attempts.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/kinds/gang.h"
+#include "src/core/controllers/kinds/job.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/attempts.h"
 
 /* Polling interval while this node has not caught up with its peers. */
 #define CATCH_UP_MS 1000

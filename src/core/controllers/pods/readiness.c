@@ -5,9 +5,9 @@
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
-#include "pods/pods.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Returns the version of the workload that the pod runs; empty if it is not stored. */
 static struct bytes body_of(const struct reconcile_context *ctx,

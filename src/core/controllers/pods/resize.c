@@ -1,4 +1,4 @@
-#include "resize.h"
+#include "src/core/controllers/pods/resize.h"
 
 #include <stdio.h>
 
@@ -8,10 +8,10 @@
 #include "base/text.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
-#include "quota_wait.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/pods/quota_wait.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* The next assignment of a pod, with the memory that it points to. */
 struct resize_draft {

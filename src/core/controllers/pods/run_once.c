@@ -1,15 +1,15 @@
-#include "run_once.h"
+#include "src/core/controllers/pods/run_once.h"
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "lifecycle/lifecycle.h"
-#include "state/assignment_order.h"
-#include "state/disk_wait.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "status/permits.h"
-#include "workload/workload.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/disk_wait.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/permits.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000

@@ -11,7 +11,7 @@
 #define SHOAL_CONTROLLERS_PODS_RUN_ONCE_H
 
 #include "controllers/control.h"
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 
 struct reconcile_context;
 struct control_workload;

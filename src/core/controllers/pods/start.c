@@ -1,21 +1,21 @@
 /* Starts local pods, and moves a running pod to another workload. */
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "claims/constraints.h"
-#include "lifecycle/lease_stops.h"
-#include "lifecycle/lifecycle.h"
-#include "lifecycle/phase.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
 #include "model/pod/identity.h"
-#include "pods/pods.h"
-#include "resize.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/lifecycle/lease_stops.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/pods/resize.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
 #define START_BYTES 8192

@@ -1,14 +1,14 @@
-#include "unreachable.h"
+#include "src/core/controllers/pods/unreachable.h"
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "status/permits.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/permits.h"
 
 /* ---- Toleration time */
 

@@ -6,8 +6,8 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/pod_use.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A turn lasts as long as the pod took to start, within these limits. */
 #define TURN_MS_MIN 10000

@@ -1,14 +1,14 @@
 #include "controllers/changes.h"
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/revision.h"
-#include "reconcile/reconcile.h"
-#include "scheduling/scheduling.h"
-#include "state/workloads.h"
-#include "templates/retention.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/workload/workload.h"
 
 struct queued_change {
     char *key;

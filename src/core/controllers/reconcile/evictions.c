@@ -3,16 +3,16 @@
  * handles the pods that cannot wait for that. */
 #include "base/bytes.h"
 #include "base/minmax.h"
-#include "claims/constraints.h"
-#include "lifecycle/lifecycle.h"
-#include "lifecycle/phase.h"
-#include "reconcile/reconcile.h"
-#include "scheduling/scheduling.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* How long a pod outstays a NoExecute taint while its replacement has no node, or is not Ready. */
 #define UNPLACED_MS 5000

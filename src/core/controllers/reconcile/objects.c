@@ -1,27 +1,27 @@
 /* Decides which objects a change concerns, and which controllers they have. */
-#include "reconcile/objects.h"
+#include "src/core/controllers/reconcile/objects.h"
 
 #include <string.h>
 
-#include "autoscaling/autoscaler.h"
 #include "base/array.h"
 #include "base/assert.h"
-#include "claims/constraints.h"
-#include "claims/matching.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/object/status_register.h"
 #include "model/object/volume.h"
-#include "objects/custom_objects.h"
-#include "objects/namespaces.h"
-#include "objects/status_collector.h"
-#include "pods/pods.h"
-#include "scheduling/scheduling.h"
-#include "state/owner_index.h"
-#include "state/work_queue.h"
-#include "state/workloads.h"
-#include "writes/writer.h"
+#include "src/core/controllers/autoscaling/autoscaler.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/objects/custom_objects.h"
+#include "src/core/controllers/objects/namespaces.h"
+#include "src/core/controllers/objects/status_collector.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/work_queue.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* ConfigMaps and Secrets that change within this time cause a single restart. */
 #define RELOAD_DELAY_MS 200

@@ -1,8 +1,8 @@
 #ifndef SHOAL_CONTROLLERS_RECONCILE_OBJECTS_H
 #define SHOAL_CONTROLLERS_RECONCILE_OBJECTS_H
 
-#include "control_internal.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 /* Returns the controllers in the order in which they run, and then NULL. */
 const struct object_controller *objects_controller(size_t index);

@@ -2,16 +2,16 @@
 #include <string.h>
 
 #include "controllers/control.h"
-#include "kinds/job_policy.h"
-#include "lifecycle/lease_stops.h"
-#include "lifecycle/lifecycle.h"
-#include "lifecycle/phase.h"
-#include "pods/crashes.h"
-#include "pods/mirrors.h"
-#include "pods/pods.h"
-#include "scheduling/scheduling.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/lifecycle/lease_stops.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/pods/crashes.h"
+#include "src/core/controllers/pods/mirrors.h"
+#include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 static bool has_images(const struct wire_assignment *assignment)
 {

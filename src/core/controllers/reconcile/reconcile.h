@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
 #define SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* ---- evictions.c */
 void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,

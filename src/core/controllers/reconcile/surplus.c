@@ -1,14 +1,14 @@
 /* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
 #include "base/bytes.h"
-#include "lifecycle/lifecycle.h"
-#include "pods/unreachable.h"
-#include "reconcile/reconcile.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/unreachable.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
  * the client that made them can still read and update the running pod. */

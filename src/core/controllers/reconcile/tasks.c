@@ -1,13 +1,13 @@
 /* Runs the object controllers that are due. */
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"
-#include "objects/namespaces.h"
-#include "objects/status_collector.h"
-#include "reconcile/objects.h"
-#include "reconcile/reconcile.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
-#include "writes/writer.h"
+#include "src/core/controllers/objects/namespaces.h"
+#include "src/core/controllers/objects/status_collector.h"
+#include "src/core/controllers/reconcile/objects.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Maximum objects per call, so that deleting a large namespace does not stall the agent. */
 #define OBJECTS_PER_RUN 32

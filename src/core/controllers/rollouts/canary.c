@@ -22,8 +22,8 @@
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/workloads.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Interval for polling the canary's pods, because pod changes do not trigger this controller.
  * Equals the shortest probe period. */

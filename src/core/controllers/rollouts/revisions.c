@@ -16,11 +16,11 @@
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/owner_index.h"
-#include "state/workloads.h"
-#include "status/revision_status.h"
-#include "templates/templates.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/revision_status.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* Caps revisionHistoryLimit, because the store's size is limited. */
 #define REVISIONS_KEPT_MAX 50

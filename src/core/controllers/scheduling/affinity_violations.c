@@ -9,13 +9,13 @@
  * unchanged. */
 #include <string.h>
 
-#include "lifecycle/lifecycle.h"
-#include "scheduling.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* Delays before moving a pod, because a violation may resolve itself: surplus pods stop after a
  * partition, and an affinity target may only be restarting. */

@@ -1,11 +1,11 @@
-#include "budgets.h"
+#include "src/core/controllers/scheduling/budgets.h"
 
 #include "base/memory.h"
-#include "candidates/affinity.h"
 #include "model/decode/disruption_budget.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/candidates/affinity.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* One decision reads at most this many budgets. Further ones protect nothing. */
 #define BUDGETS_MAX 256

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_SCHEDULING_BUDGETS_H
 #define SHOAL_CONTROLLERS_SCHEDULING_BUDGETS_H
 
-#include "control_internal.h"
-#include "templates/profiles.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/templates/profiles.h"
 
 /* The budgets that one decision has read so far. Starts zeroed, and is valid until the store
  * changes. */

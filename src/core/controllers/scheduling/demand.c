@@ -1,11 +1,11 @@
 /* Turns what a controller wants for each slot into the list of pods that are missing. */
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
 
 bool workload_may_overlap(const struct control_workload *workload)
 {

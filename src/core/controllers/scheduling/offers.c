@@ -3,15 +3,15 @@
  * timeout, it continues down the preference list. */
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "lifecycle/lifecycle.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct plan {
     uint64_t *tentative; /* Number of this workload's pods planned for each member. */

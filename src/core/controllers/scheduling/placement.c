@@ -2,17 +2,17 @@
  * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
  * of its preference list take it in turn. If none of them has room, it waits in the queue,
  * and may preempt. When it gets a place there, it has a proposer again. */
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "lifecycle/lifecycle.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
 #define REPLACEMENT_SPAN_MS 3000

@@ -3,16 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "candidates/room.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/attempts.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/attempts.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* How often the nodes of one workload's vacancies are looked up in a reconciliation. Consecutive
  * vacancies that are alike count once. Further ones take only what the queue leaves. */

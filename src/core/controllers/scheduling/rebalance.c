@@ -10,13 +10,13 @@
 
 #include "base/memory.h"
 
-#include "admission/admission.h"
 #include "base/backoff.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* Interval between the pod moves that one node starts. */
 #define STEP_MS 300

@@ -3,10 +3,10 @@
  * A node offers one pod at a time to a node that has at least two replicas fewer. Each such move
  * lowers the sum of the squared replica counts, so the moves come to an end. */
 #include "base/backoff.h"
-#include "scheduling.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* How long a workload must have been complete before one of its pods moves. The delay doubles with
  * each attempt that leaves the pod here. */

@@ -1,12 +1,12 @@
 /* Chooses the slots that a scale-down keeps, on one node (workload/kept_slots.h). */
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "scheduling/scheduling.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "workload/kept_slots.h"
-#include "workload/workload.h"
-#include "writes/writer.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/kept_slots.h"
+#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* The node that wrote the replica count chooses at once. The workload's coordinator chooses only
  * after this time, by which a choice that exists has arrived. */

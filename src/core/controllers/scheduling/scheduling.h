@@ -2,11 +2,11 @@
 #ifndef SHOAL_CONTROLLERS_SCHEDULING_H
 #define SHOAL_CONTROLLERS_SCHEDULING_H
 
-#include "candidates/candidates.h"
-#include "control_internal.h"
 #include "controllers/priority.h"
 #include "placement/preemption.h"
-#include "templates/templates.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* ---- affinity_violations.c */
 /* Moves or stops the workload's local pods that violate inter-pod rules. */

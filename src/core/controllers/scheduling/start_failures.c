@@ -3,10 +3,10 @@
  * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
  * recently, in case that node has the image or the path. */
 #include "base/backoff.h"
-#include "lifecycle/lifecycle.h"
-#include "scheduling.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* How long a pod may fail to start before its slot moves. Doubles for each node that recently
  * failed to start it. */

@@ -3,12 +3,12 @@
 #include "controllers/successors.h"
 
 #include "base/memory.h"
-#include "claims/constraints.h"
 #include "model/object/replication.h"
-#include "scheduling.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* The first successor normally takes the slot. Nodes learn of a failure at different times, so one
  * of the next two can be faster (docs/adr/0031). */

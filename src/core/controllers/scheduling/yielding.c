@@ -1,8 +1,8 @@
 /* Yielding is preemption with other prices (proto/placement.md 10.1). An idle model is the cheapest
  * victim, and a busy one whose turn is over is the most expensive. */
 #include "base/minmax.h"
-#include "scheduling.h"
-#include "state/workloads.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A model does not displace a pod of lower priority that has started or run for less than this. */
 #define OUTRANKED_TURN_MS 20000

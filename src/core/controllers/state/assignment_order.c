@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "state/assignment_order.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
 {

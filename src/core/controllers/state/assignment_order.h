@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_ASSIGNMENT_ORDER_H
 #define SHOAL_CONTROLLERS_STATE_ASSIGNMENT_ORDER_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
 /* Returns the slot's pods, followed by an entry that is not `present`. Free it with `mem_free`. */

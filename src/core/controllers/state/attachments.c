@@ -1,13 +1,13 @@
-#include "state/attachments.h"
+#include "src/core/controllers/state/attachments.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"
-#include "state/pods.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* The cost of reading the handles of a few hundred PersistentVolumes; see RUN_BYTES_MAX. */
 #define ALIAS_SEARCH_BYTES 8192

@@ -1,9 +1,9 @@
 /* Builds documents: conditions of a status, and edits of stored objects. */
-#include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/patch/patch.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 json_t *status_condition(json_t *status, const char *type, bool is_true, const char *reason,
                          const char *message, wall_ms_t since_wall_ms)

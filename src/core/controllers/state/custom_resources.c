@@ -1,5 +1,5 @@
 /* Finds the objects of a CustomResourceDefinition. */
-#include "state/custom_resources.h"
+#include "src/core/controllers/state/custom_resources.h"
 #include "base/text.h"
 #include "model/custom/definition.h"
 #include "store/count.h"

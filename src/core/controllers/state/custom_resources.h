@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_CUSTOM_RESOURCES_H
 #define SHOAL_CONTROLLERS_STATE_CUSTOM_RESOURCES_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Returns the number of objects of the definition `name` in a namespace, including `added_key` if
  * that is one of them. `added_key` may be NULL. */

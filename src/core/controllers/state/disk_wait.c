@@ -3,10 +3,10 @@
  * the slot would revert to an older version. The assignment is broadcast immediately, so the slot
  * is taken during the commit. A stuck disk blocks new pods but never affects running ones, and
  * stopping a pod needs no disk. */
-#include "state/disk_wait.h"
+#include "src/core/controllers/state/disk_wait.h"
 #include "base/assert.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence)
 {

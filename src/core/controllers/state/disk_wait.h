@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_DISK_WAIT_H
 #define SHOAL_CONTROLLERS_STATE_DISK_WAIT_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 #define DISK_STUCK_REASON "the disk is full or slow"
 

@@ -1,4 +1,4 @@
-#include "state/index_ranges.h"
+#include "src/core/controllers/state/index_ranges.h"
 
 #include "base/buf.h"
 

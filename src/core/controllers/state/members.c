@@ -4,8 +4,8 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "model/object/owner.h"
-#include "pods/unreachable.h"
-#include "state/members.h"
+#include "src/core/controllers/pods/unreachable.h"
+#include "src/core/controllers/state/members.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
 {

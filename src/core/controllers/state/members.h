@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_MEMBERS_H
 #define SHOAL_CONTROLLERS_STATE_MEMBERS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node);
 struct control_node node_find(const struct control_view *view, uint64_t node);

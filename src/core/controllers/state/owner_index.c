@@ -1,14 +1,14 @@
-#include "state/owner_index.h"
+#include "src/core/controllers/state/owner_index.h"
 
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "control_internal.h"
 #include "model/custom/object.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/control_internal.h"
 
 static int compare_by_owner(const struct object_owned *a, const struct object_owned *b)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_OWNER_INDEX_H
 #define SHOAL_CONTROLLERS_STATE_OWNER_INDEX_H
 
-#include "state/work_queue.h"
+#include "src/core/controllers/state/work_queue.h"
 
 struct object_owned {
     RB_ENTRY(object_owned) by_owner;

@@ -1,11 +1,11 @@
-#include "pending_index.h"
+#include "src/core/controllers/state/pending_index.h"
 
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/workloads.h"
 #include "store/pod_phase.h"
 
 static int compare_pending(const struct pending_pod *a, const struct pending_pod *b)

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "model/object/owner.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* The transitions of proto/placement.md 2 and 5.2. */
 static const struct state_row pod_states[] = {

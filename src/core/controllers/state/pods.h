@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_STATE_PODS_H
 #define SHOAL_CONTROLLERS_STATE_PODS_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* The transitions are in state/pods.c. A pod can be removed in any state. */
 enum control_pod_state {

@@ -1,10 +1,10 @@
-#include "state/progress_records.h"
+#include "src/core/controllers/state/progress_records.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "model/object/owner.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Maximum length of the name prefix, leaving room for a UID and a suffix. */
 #define NAME_CHARS_MAX 200

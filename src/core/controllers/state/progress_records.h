@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_PROGRESS_RECORDS_H
 #define SHOAL_CONTROLLERS_STATE_PROGRESS_RECORDS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 #define NO_SLOT UINT32_MAX
 

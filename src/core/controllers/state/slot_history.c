@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define HISTORIES_MIN 1
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_STATE_SLOT_HISTORY_H
 #define SHOAL_CONTROLLERS_STATE_SLOT_HISTORY_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,

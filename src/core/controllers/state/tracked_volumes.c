@@ -4,11 +4,11 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "state/pods.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
-#include "volumes/binding_changes.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/replication.h"
 
 static int compare_volumes(const struct tracked_volume *a, const struct tracked_volume *b)
 {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_TRACKED_VOLUMES_H
 #define SHOAL_CONTROLLERS_STATE_TRACKED_VOLUMES_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 bool keys_share_namespace(const char *a, const char *b);
 

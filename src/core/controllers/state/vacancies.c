@@ -1,8 +1,8 @@
 /* Looks up the pods that a workload lacks. scheduling/demand.c lists them. */
-#include "state/vacancies.h"
+#include "src/core/controllers/state/vacancies.h"
 #include "base/bisect.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
 
 const struct vacancy *vacancy_find(const struct control_workload *workload, uint32_t ordinal,
                                    uint64_t template_hash)

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_STATE_VACANCIES_H
 #define SHOAL_CONTROLLERS_STATE_VACANCIES_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Returns NULL if the slot lacks no pod of the template. O(log vacancies). */
 const struct vacancy *vacancy_find(const struct control_workload *workload, uint32_t ordinal,

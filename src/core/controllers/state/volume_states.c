@@ -1,7 +1,7 @@
-#include "state/volume_states.h"
+#include "src/core/controllers/state/volume_states.h"
 
 #include "base/state_table.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* Pods start only in TENURE_HELD and TENURE_LEASED. A volume that arrives or returns reaches them
  * only through an unconfirmed state, and so only by a write to its register. */

@@ -1,12 +1,12 @@
-#include "state/work_queue.h"
+#include "src/core/controllers/state/work_queue.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "state/members.h"
-#include "state/owner_index.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/owner_index.h"
 
 /* How much longer each successive node in an object's preference list waits. It therefore acts only
  * if the nodes before it are dead. */

@@ -5,7 +5,7 @@
 #include <sys/queue.h>
 
 #include "base/tree.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 struct object_task;
 struct object_owned;

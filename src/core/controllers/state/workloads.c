@@ -6,8 +6,8 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/control.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* Delay per unit of the UID's first byte, which staggers the workloads with affinity rules over one
  * second. */

@@ -2,10 +2,10 @@
 #ifndef SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 #define SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 
-#include "control_internal.h"
-#include "pods/run_once.h"
-#include "templates/profiles.h"
-#include "workload/adopted.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/pods/run_once.h"
+#include "src/core/controllers/templates/profiles.h"
+#include "src/core/controllers/workload/adopted.h"
 
 /* Delay that batches a workload's assignment changes. Reconciling after each change would be
  * quadratic. */

@@ -1,9 +1,9 @@
-#include "status/pending_counts.h"
+#include "src/core/controllers/status/pending_counts.h"
 
-#include "admission/admission.h"
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workloads.h"
 
 static uint32_t index_of_slot(const struct workload_view *view, uint64_t slot)
 {

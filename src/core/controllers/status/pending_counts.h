@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_PENDING_COUNTS_H
 #define SHOAL_CONTROLLERS_STATUS_PENDING_COUNTS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* `slot` is an index into the view's slots, or their count if the pod's slot is gone. */
 typedef void (*pending_visit)(void *context, uint32_t slot, uint64_t template_hash);

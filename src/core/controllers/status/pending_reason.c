@@ -3,22 +3,22 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "candidates/candidates.h"
-#include "candidates/room.h"
-#include "claims/constraints.h"
-#include "pods/unreachable.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
-#include "status/pending_reason.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/pods/unreachable.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/pending_reason.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 #define REASONS_MAX 8
 

@@ -1,9 +1,9 @@
-#include "status/permits.h"
+#include "src/core/controllers/status/permits.h"
 
 #include "base/memory.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/workloads.h"
 
 const struct kube_permit *verdict_read(const struct store *store,
                                        const struct control_workload *workload, uint32_t ordinal)

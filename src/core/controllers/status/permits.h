@@ -8,10 +8,10 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_PERMITS_H
 #define SHOAL_CONTROLLERS_STATUS_PERMITS_H
 
-#include "control_internal.h"
 #include "controllers/control.h"
-#include "state/progress_records.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct reconcile_context;
 struct control_workload;

@@ -1,4 +1,4 @@
-#include "status/pod_record.h"
+#include "src/core/controllers/status/pod_record.h"
 
 #include "base/base64.h"
 #include "base/bytes.h"

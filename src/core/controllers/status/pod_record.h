@@ -10,7 +10,7 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_POD_RECORD_H
 #define SHOAL_CONTROLLERS_STATUS_POD_RECORD_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 #include "store/pod_phase.h"
 
 struct pod_record {

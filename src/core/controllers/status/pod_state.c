@@ -3,9 +3,9 @@
 #include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/pod/mirror.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "status/pod_record.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/pod_record.h"
 
 /* Completes the state of an unfinished Pod that has no visible assignment. A released one bridges
  * the time until the final record arrives. */

@@ -5,12 +5,12 @@
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "status/pending_counts.h"
-#include "status/revision_status.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/pending_counts.h"
+#include "src/core/controllers/status/revision_status.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 void revision_copy_hash(const struct model_kind_info *workload, const struct store_object *revision,
                         char hash[static MODEL_REVISION_HASH_BYTES])

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_REVISION_STATUS_H
 #define SHOAL_CONTROLLERS_STATUS_REVISION_STATUS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Fills in the status of a revision object. Returns false for any other object. */
 bool revision_status(const struct control *control, const struct control_view *view,

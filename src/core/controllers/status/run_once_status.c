@@ -1,10 +1,10 @@
 /* How a run-once Pod ended, as its permit or verdict records it. */
 #include "base/bytes.h"
 #include "model/encoding/json_slice.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "status/permits.h"
-#include "status/pod_record.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/permits.h"
+#include "src/core/controllers/status/pod_record.h"
 
 /* Returns "" for bytes that are not UTF-8. */
 static json_t *text_json(struct bytes text)

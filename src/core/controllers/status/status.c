@@ -1,14 +1,14 @@
 /* Builds the status of a workload, as shown to users. */
 
-#include "admission/admission.h"
 #include "base/memory.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "status/pending_counts.h"
-#include "status/pending_reason.h"
-#include "status/revision_status.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/pending_counts.h"
+#include "src/core/controllers/status/pending_reason.h"
+#include "src/core/controllers/status/revision_status.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 #define PENDING_SHOWN_MAX 10
 

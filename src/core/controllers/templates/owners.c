@@ -8,11 +8,11 @@
 #include "model/object/revision.h"
 #include "model/pod/admitted.h"
 #include "model/pod/mirror.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
 {

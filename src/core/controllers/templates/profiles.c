@@ -1,12 +1,12 @@
-#include "templates/profiles.h"
+#include "src/core/controllers/templates/profiles.h"
 
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "controllers/priority.h"
-#include "pods/unreachable.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/pods/unreachable.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 /* With more profiles than this, it is no cheaper to compare them than to visit the pods. */
 #define PROFILES_COMPARED_MAX 8

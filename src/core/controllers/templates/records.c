@@ -1,4 +1,4 @@
-#include "templates/records.h"
+#include "src/core/controllers/templates/records.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,10 +10,10 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A record is named UID.TEMPLATE.SLOT.ID, and a failure UID.refused.NODE, where UID is that of the
  * workload. The other parts have 16 hex digits. */

@@ -1,4 +1,4 @@
-#include "templates/retention.h"
+#include "src/core/controllers/templates/retention.h"
 
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -6,10 +6,10 @@
 #include "base/minmax.h"
 #include "controllers/changes.h"
 #include "model/object/finalizers.h"
-#include "state/members.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "templates/records.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/records.h"
 
 /* How much longer each successive node waits before it writes a missing record. */
 #define SAVE_TURN_MS 300

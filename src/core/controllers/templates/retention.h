@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_RETENTION_H
 #define SHOAL_CONTROLLERS_TEMPLATES_RETENTION_H
 
-#include "templates/saved.h"
+#include "src/core/controllers/templates/saved.h"
 
 /* Finds a version with an old template and at least this generation. The result is zeroed if there
  * is none. For a template that was in use at the last reconciliation, this decodes nothing. */

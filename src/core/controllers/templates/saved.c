@@ -1,4 +1,4 @@
-#include "templates/saved.h"
+#include "src/core/controllers/templates/saved.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,10 +11,10 @@
 #include "model/object/revision.h"
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/assignment_order.h"
-#include "state/workloads.h"
-#include "templates/records.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/records.h"
 
 #define SAVED_PREFIX   "jobprogresses.shoal.dev/"
 #define SAVED_TEMPLATE ".template."

@@ -4,7 +4,7 @@
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_SAVED_H
 #define SHOAL_CONTROLLERS_TEMPLATES_SAVED_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 struct saved_template {
     uint64_t template_hash;

@@ -2,9 +2,9 @@
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 #define SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
-#include "templates/records.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/records.h"
 
 /* A version of a workload, from which pods are created. */
 struct version {

@@ -1,11 +1,11 @@
 /* Looks up the workload version that a pod runs. A pod is admitted, started and counted by the
  * version in its assignment, whether current or historical. An edit affects a slot's next pod,
  * never an existing assignment (docs/adr/0009). */
-#include "admission/admission.h"
 #include "model/object/scale_decision.h"
-#include "state/workloads.h"
-#include "templates/retention.h"
-#include "templates/templates.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/templates.h"
 
 const struct kube_scale_decision *workload_decision(const struct store *store, const char *key)
 {

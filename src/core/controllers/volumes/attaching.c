@@ -10,16 +10,16 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "claims/drivers.h"
-#include "claims/matching.h"
-#include "csi.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "replication.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/drivers.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* One reconciliation. */
 struct attaching {

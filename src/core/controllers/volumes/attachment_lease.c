@@ -8,12 +8,12 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "csi.h"
-#include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* How often the register is read while another node has the lease, or no majority responds. */
 #define READ_AGAIN_MS 500

@@ -1,13 +1,13 @@
 /* Finds and deletes VolumeAttachments, also those that nobody tracks (docs/adr/0235). */
 #include "base/text.h"
-#include "claims/drivers.h"
-#include "claims/matching.h"
-#include "csi.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/drivers.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Real attachers add a finalizer with this prefix before they attach a volume. For a driver without
  * ControllerPublishVolume, external-attacher adds none, and reports success at once. */

@@ -4,14 +4,14 @@
  * administrator what the removal of a node releases. */
 #include <inttypes.h>
 
-#include "claims/matching.h"
 #include "controllers/csi.h"
-#include "csi.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* The PersistentVolumes of one storage that are pinned to a node, and to any other. */
 struct pin_search {

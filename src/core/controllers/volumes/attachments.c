@@ -3,15 +3,15 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "claims/drivers.h"
-#include "claims/matching.h"
 #include "controllers/csi.h"
-#include "csi.h"
-#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_slice.h"
-#include "replication.h"
-#include "state/pods.h"
-#include "state/workloads.h"
+#include "src/core/controllers/claims/drivers.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* How often an attachment is reconciled while it waits for the attacher or for another node. */
 #define ATTACH_POLL_MS 250

@@ -1,15 +1,15 @@
 /* Each change reads the register, decides, and writes by compare-and-set. If another writer came
  * first, such as a failover or a renewal of the lease, it decides again on the new value. */
-#include "binding_changes.h"
+#include "src/core/controllers/volumes/binding_changes.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "base/text.h"
-#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
+#include "src/core/controllers/claims/constraints.h"
 
 /* Maximum changes in progress. Further requests of clients are rejected. */
 #define CHANGES_MAX 128

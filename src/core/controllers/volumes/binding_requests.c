@@ -3,13 +3,13 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "binding_changes.h"
-#include "claims/constraints.h"
-#include "claims/matching.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-#include "state/members.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/replication.h"
 
 void binding_name_node(const struct control_view *view, uint64_t node,
                        char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1])

@@ -23,10 +23,10 @@
 #include "model/object/owner.h"
 #include "model/object/storage_class.h"
 #include "model/pod/mirror.h"
-#include "objects/object_controller.h"
-#include "state/owner_index.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/templates/templates.h"
 #include "store/lineage.h"
-#include "templates/templates.h"
 
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX 64

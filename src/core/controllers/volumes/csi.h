@@ -3,8 +3,8 @@
 #ifndef SHOAL_CONTROLLERS_VOLUMES_CSI_H
 #define SHOAL_CONTROLLERS_VOLUMES_CSI_H
 
-#include "control_internal.h"
 #include "effect/replica_task.h"
+#include "src/core/controllers/control_internal.h"
 
 /* A volume that no other node needs stays attached to an unreachable node for as long as in
  * Kubernetes. Pods that share it may still run there. */

@@ -1,7 +1,7 @@
 /* Reinstates a PVC whose data is bound to a duplicate (claims/duplicates.h). */
-#include "claims/duplicates.h"
+#include "src/core/controllers/claims/duplicates.h"
 #include "model/object/owner.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 static bool concerns(const struct object_view *view)
 {

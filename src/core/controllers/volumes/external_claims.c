@@ -1,19 +1,19 @@
 /* The PVCs of CSI drivers, from the request for a volume to the start of a pod. */
 #include "base/memory.h"
 #include "base/text.h"
-#include "claims/drivers.h"
-#include "claims/external.h"
-#include "claims/matching.h"
-#include "claims/siblings.h"
 #include "controllers/storage_classes.h"
-#include "csi.h"
-#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/storage_class.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/drivers.h"
+#include "src/core/controllers/claims/external.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/claims/siblings.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* ---- Provisioning */
 

@@ -4,17 +4,17 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "claims/drivers.h"
 #include "controllers/csi.h"
-#include "csi.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"
-#include "objects/object_controller.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/drivers.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Delay before checking that an update has succeeded. */
 #define RELEASE_CHECK_MS 2000

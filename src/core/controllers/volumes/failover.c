@@ -5,8 +5,8 @@
  * is. The replica then becomes the volume, and a second write clears the flag. */
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
  * while the lease runs out. */

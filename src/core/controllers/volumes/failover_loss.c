@@ -6,10 +6,10 @@
  * agent is nothing left but the wall clock of the volume's node. */
 #include <stdio.h>
 
-#include "lifecycle/lifecycle.h"
 #include "model/units/timestamp.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 
 #define AGE_UNKNOWN INT64_MAX
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* A request lapses unless the client repeats it within this time. */
 #define REQUEST_MS 5000

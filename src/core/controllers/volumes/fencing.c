@@ -18,13 +18,13 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "claims/constraints.h"
-#include "lifecycle/lifecycle.h"
-#include "replication.h"
-#include "state/members.h"
-#include "state/pods.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* Retry delay after a request that did not renew the lease. */
 #define RETRY_MS 250

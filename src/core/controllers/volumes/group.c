@@ -1,20 +1,20 @@
-#include "group.h"
+#include "src/core/controllers/volumes/group.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "claims/constraints.h"
-#include "claims/matching.h"
-#include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
-#include "state/tracked_volumes.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/claims/siblings.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* The cost of skipping one workload; see RUN_BYTES_MAX. */
 #define WORKLOAD_BYTES 16

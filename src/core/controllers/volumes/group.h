@@ -5,8 +5,8 @@
 #define SHOAL_CONTROLLERS_VOLUMES_GROUP_H
 
 #include "model/object/replication.h"
-#include "move_check.h"
-#include "templates/templates.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/move_check.h"
 
 /* A larger group is replicated in parts, and cannot fail over. */
 #define GROUP_VOLUMES_MAX 16

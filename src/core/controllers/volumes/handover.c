@@ -1,8 +1,8 @@
 /* What a node waits for before its agent exits, so that no automatic failover loses a write while
  * it is gone (docs/adr/0187). fencing.c changes the leases, and the replicas' nodes refresh them.
  */
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 
 void handover_begin(struct control *control)
 {

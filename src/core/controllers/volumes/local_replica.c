@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "model/object/key_namespace.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 #include "store/deleted_version.h"
 
 /* Further refreshes wait in line, except for those of a group that has begun. */

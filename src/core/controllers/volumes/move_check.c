@@ -1,17 +1,17 @@
-#include "move_check.h"
+#include "src/core/controllers/volumes/move_check.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "candidates/affinity.h"
-#include "claims/constraints.h"
-#include "claims/siblings.h"
 #include "controllers/volume_moves.h"
 #include "placement/eligibility.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/candidates/affinity.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/siblings.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 bool mounter_mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
 {

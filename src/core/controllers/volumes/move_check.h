@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_VOLUMES_MOVE_CHECK_H
 #define SHOAL_CONTROLLERS_VOLUMES_MOVE_CHECK_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* A slot whose pod mounts PVCs. */
 struct mounter {

@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "binding_changes.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/binding_changes.h"
 
 /* A move expires unless its client renews it within this time. Clients do so several times per
  * second. */

@@ -4,16 +4,16 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "claims/matching.h"
-#include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
-#include "objects/object_controller.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* Delay before deleting a PersistentVolume. The volume's node must see its last version, or it
  * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */

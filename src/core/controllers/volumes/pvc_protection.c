@@ -7,12 +7,12 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "claims/constraints.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "state/workloads.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* A pod that stops does not queue its PVCs, so the controller polls. */
 #define RECHECK_MS 500

@@ -2,9 +2,9 @@
  * docs/adr/0165). */
 #include "base/assert.h"
 #include "base/text.h"
-#include "binding_changes.h"
-#include "claims/constraints.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/volumes/binding_changes.h"
 
 #define NOT_PROVISIONED                                                                            \
     "the PVC gets its data from a PersistentVolume or another PVC; use a new PVC instead"

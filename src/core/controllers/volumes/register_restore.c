@@ -1,9 +1,9 @@
 /* Restores the binding registers that were lost when the voters were reset. Without its register, a
  * PVC could be bound again by a node that lacks the VolumeBinding. Each voter reads all registers,
  * one at a time, once per reset and once per restart. */
-#include "binding_changes.h"
-#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/volumes/binding_changes.h"
 
 /* Frees a change that is done. Returns true unless it must be repeated. */
 static bool end_restore(struct control *control, struct register_restore *restore)

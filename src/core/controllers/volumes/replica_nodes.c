@@ -6,8 +6,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "replication.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/replication.h"
 
 #define SURVEY_MS 5000
 /* A replica's node is replaced once it has been down for this long, which outlasts a reboot. */

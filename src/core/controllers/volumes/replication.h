@@ -4,9 +4,9 @@
 #define SHOAL_CONTROLLERS_VOLUMES_REPLICATION_H
 
 #include "controllers/volume_replicas.h"
-#include "group.h"
-#include "lifecycle/lifecycle.h"
-#include "state/volume_states.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/volume_states.h"
+#include "src/core/controllers/volumes/group.h"
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000

@@ -2,14 +2,14 @@
  * reservation fixes the volume but not its node, which the first pod still chooses (binding.c). */
 #include <string.h>
 
-#include "claims/constraints.h"
-#include "claims/matching.h"
 #include "controllers/storage_classes.h"
-#include "csi.h"
 #include "model/object/storage_class.h"
-#include "objects/object_controller.h"
-#include "state/members.h"
-#include "writes/writer.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/claims/matching.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* A volume also becomes available when its PVC is deleted or its node returns. Neither queues the
  * PVCs that wait for one. */

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
-#include "state/members.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/state/members.h"
 
 /* Limits the work of one check. Further templates and PVCs are not considered. */
 #define TEMPLATES_MAX 256

@@ -3,11 +3,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "binding_changes.h"
-#include "claims/constraints.h"
-#include "csi.h"
 #include "model/object/owner.h"
-#include "volumes/replication.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/replication.h"
 
 /* The cost of reading a volume's objects; see RUN_BYTES_MAX. */
 #define VOLUME_BYTES 4096

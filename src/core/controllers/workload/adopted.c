@@ -1,4 +1,4 @@
-#include "adopted.h"
+#include "src/core/controllers/workload/adopted.h"
 
 #include <stdio.h>
 
@@ -12,12 +12,12 @@
 #include "model/object/revision.h"
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
-#include "state/assignment_order.h"
-#include "state/owner_index.h"
-#include "state/pods.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
+#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
 
 static uint32_t less(uint32_t count, uint32_t taken)
 {

@@ -5,7 +5,7 @@
 #define SHOAL_CONTROLLERS_WORKLOAD_ADOPTED_H
 
 #include "controllers/control.h"
-#include "kinds/controller.h"
+#include "src/core/controllers/kinds/controller.h"
 #include "store/assignments.h"
 #include "store/objects.h"
 

@@ -3,12 +3,12 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "state/assignment_order.h"
-#include "state/members.h"
-#include "state/progress_records.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 struct listed_pod {
     uint32_t slot;

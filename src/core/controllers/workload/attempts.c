@@ -1,10 +1,10 @@
-#include "workload/attempts.h"
+#include "src/core/controllers/workload/attempts.h"
 
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "kinds/gang.h"
-#include "kinds/job_policy.h"
-#include "state/workloads.h"
+#include "src/core/controllers/kinds/gang.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* An attempt lasts this long after a rank has failed. The rank may only have noticed that a peer
  * was gone, and that peer's node must be able to report why, for example that it succeeded. */

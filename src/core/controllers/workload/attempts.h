@@ -3,7 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_WORKLOAD_ATTEMPTS_H
 #define SHOAL_CONTROLLERS_WORKLOAD_ATTEMPTS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* What a node remembers of a run-to-completion workload (workload/outcomes.c). */
 struct control_run {

@@ -6,14 +6,14 @@
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
-#include "state/assignment_order.h"
-#include "state/slot_history.h"
-#include "state/vacancies.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/vacancies.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 #include "store/count.h"
-#include "templates/retention.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
 
 /* An updated slot returns to the old template if it has been vacant for this long. */
 #define FALL_BACK_MS 10000

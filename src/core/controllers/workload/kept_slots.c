@@ -1,4 +1,4 @@
-#include "workload/kept_slots.h"
+#include "src/core/controllers/workload/kept_slots.h"
 
 #include <stdlib.h>
 
@@ -7,11 +7,11 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/object/scale_decision.h"
-#include "state/index_ranges.h"
-#include "state/owner_index.h"
-#include "state/progress_records.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/index_ranges.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
 
 /* If no node has recorded a choice after this time, for example because the store is full, every
  * node gives up the highest slots. */

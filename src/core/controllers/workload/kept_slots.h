@@ -6,8 +6,8 @@
 #ifndef SHOAL_CONTROLLERS_WORKLOAD_KEPT_SLOTS_H
 #define SHOAL_CONTROLLERS_WORKLOAD_KEPT_SLOTS_H
 
-#include "control_internal.h"
-#include "state/workloads.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
 
 struct slot_set {
     uint32_t count;

@@ -6,10 +6,10 @@
  * workload. If its own node dies soon, too, the next assignment records one more. Simultaneous
  * deaths count once, and a single death causes no pause. A new template resets the count. */
 #include "base/backoff.h"
-#include "claims/constraints.h"
-#include "state/workloads.h"
-#include "templates/templates.h"
-#include "workload/workload.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* A node's death is blamed on a pod only if the pod is younger than this. */
 #define SOON_MS 60000

@@ -11,15 +11,15 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/finished.h"
-#include "kinds/job.h"
-#include "kinds/job_policy.h"
-#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_slice.h"
-#include "state/index_ranges.h"
-#include "state/progress_records.h"
-#include "state/workloads.h"
-#include "workload/attempts.h"
-#include "workload/workload.h"
+#include "src/core/controllers/kinds/job.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/state/index_ranges.h"
+#include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/attempts.h"
+#include "src/core/controllers/workload/workload.h"
 
 void run_free(struct control_workload *workload)
 {

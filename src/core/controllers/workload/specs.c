@@ -1,24 +1,24 @@
 /* Creates and frees workloads, and keeps their specs decoded. */
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "batch/cron.h"
-#include "claims/constraints.h"
 #include "controllers/priority.h"
-#include "kinds/job_policy.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
-#include "state/workloads.h"
-#include "templates/retention.h"
-#include "templates/templates.h"
-#include "workload/kept_slots.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/batch/cron.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/kept_slots.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
  * ATTEMPT_BYTES_MIN for the resulting assignment or decline. */

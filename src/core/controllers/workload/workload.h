@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_WORKLOAD_WORKLOAD_H
 #define SHOAL_CONTROLLERS_WORKLOAD_WORKLOAD_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* ---- assignments.c */
 /* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the

@@ -2,13 +2,13 @@
  * counts what webhooks add to each pod. */
 #include "model/admission/quota.h"
 
-#include "admission/admission.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
-#include "state/workloads.h"
-#include "workload/workload.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/workload.h"
 
 json_int_t quota_amount_of(const json_t *amounts, const char *resource)
 {

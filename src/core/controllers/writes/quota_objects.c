@@ -1,7 +1,7 @@
-#include "quota_objects.h"
+#include "src/core/controllers/writes/quota_objects.h"
 
 #include "base/text.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/workloads.h"
 
 bool quota_skips(const struct control *control, const struct store_object *object)
 {

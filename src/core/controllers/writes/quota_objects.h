@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_WRITES_QUOTA_OBJECTS_H
 #define SHOAL_CONTROLLERS_WRITES_QUOTA_OBJECTS_H
 
-#include "control_internal.h"
+#include "src/core/controllers/control_internal.h"
 
 /* Returns true for a finished Job or the mirror of a finished pod, which use no resources. */
 bool quota_skips(const struct control *control, const struct store_object *object);

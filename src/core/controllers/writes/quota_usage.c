@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admission/admission.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/admission/quota.h"
@@ -19,12 +18,13 @@
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
-#include "state/custom_resources.h"
-#include "state/workloads.h"
+#include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/custom_resources.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/writes/quota_objects.h"
 #include "store/count.h"
 #include "store/pod_phase.h"
-#include "templates/templates.h"
-#include "writes/quota_objects.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000

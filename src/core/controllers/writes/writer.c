@@ -10,11 +10,11 @@
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
 #include "model/validation/canonical.h"
-#include "state/members.h"
-#include "state/owner_index.h"
-#include "state/workloads.h"
-#include "templates/records.h"
-#include "writes/writer.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/records.h"
+#include "src/core/controllers/writes/writer.h"
 
 /* The work budget for writing one Pod, besides its size; see RUN_BYTES_MAX. */
 #define POD_WRITE_BYTES 2048

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_WRITES_WRITER_H
 #define SHOAL_CONTROLLERS_WRITES_WRITER_H
 
-#include "control_internal.h"
-#include "state/progress_records.h"
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/progress_records.h"
 
 /* What a controller's writes leave for its caller to do. */
 struct object_outcome {

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 static int compare_sets(const struct node_set *a, const struct node_set *b)
 {

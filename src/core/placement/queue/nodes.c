@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/pod/huge_pages.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 /* Larger amounts count as this one, so that no sum of allotments overflows. It is 256 TiB. */
 #define AMOUNT_MAX (UINT64_C(1) << 48)

@@ -4,7 +4,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 int compare_ages(const struct place_account *a, const struct place_account *b)
 {

@@ -1,6 +1,6 @@
 /* What the plan means for one workload. */
 #include "base/assert.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 static void note_reported(struct entry *entry)
 {

@@ -6,7 +6,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 /* A pod that has never waited, and fits on more nodes than this, needs no place kept for it. That
  * makes the plan cheap in a large cluster that is not full. */

@@ -2,7 +2,7 @@
  * it has a *ticket*, which puts it ahead of the shares: otherwise another namespace could take what
  * was kept idle. It also has to make progress. */
 #include "base/minmax.h"
-#include "queue_internal.h"
+#include "src/core/placement/queue/queue_internal.h"
 
 static uint64_t patience_ms(const struct reservation *reservation)
 {

@@ -6,7 +6,7 @@
 #include "alerts/controller.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 static bool can_send(const struct core_member *member)
 {

@@ -6,11 +6,11 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "cluster/cluster.h"
-#include "controllers.h"
-#include "members/members.h"
 #include "model/kube/shoal.h"
-#include "records/records.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
 
 static void warn_of_own_ban(struct core *core)
 {

@@ -2,10 +2,10 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "cluster/cluster.h"
-#include "members/members.h"
-#include "problems.h"
 #include "shoal/identity.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
 
 /* How long a clone is reported after its last attempt to start. Service managers keep restarting
  * the clone, so the report lasts until an operator stops the clone. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_CLUSTER_CLUSTER_H
 #define SHOAL_STEP_CLUSTER_CLUSTER_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* ---- floating.c */
 void floating_reallocate(struct core *core);

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "cluster/cluster.h"
+#include "src/core/step/cluster/cluster.h"
 
 /* How long after startup a coordinator denies evictions. It may not yet know all pods, or which
  * evictions the previous coordinator allowed. */

@@ -6,13 +6,13 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "cluster/cluster.h"
-#include "members/members.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
 #include "model/load.h"
 #include "model/validation/canonical.h"
 #include "shoal/coordinator.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
 
 /* ---- This node's report */
 

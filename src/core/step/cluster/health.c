@@ -2,10 +2,10 @@
  * NoSchedule at first. It becomes NoExecute if the fault lasts, unless most live nodes have one. */
 #include "placement/health.h"
 
-#include "cluster/cluster.h"
-#include "members/members.h"
-#include "problems.h"
-#include "records/records.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/records.h"
 
 void node_health_note_problems(struct core *core)
 {

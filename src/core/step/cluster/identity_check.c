@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "members/members.h"
+#include "src/core/step/members/members.h"
 
 /* Maximum addresses to query. TARGETS_MAX adds space for this node's own addresses. */
 #define PEERS_QUERIED_MAX 16

@@ -1,7 +1,7 @@
 /* Lets a large simulation start from a formed cluster, without the N x N packets of a real startup.
  * Nothing is encoded, because cores in one process share records. */
 #include "base/assert.h"
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 struct core_introduction core_introduction(const struct core *core)
 {

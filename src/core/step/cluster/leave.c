@@ -3,13 +3,13 @@
  * It announces its departure. A taint in its member record signals phases 1 and 2. */
 
 #include "base/bytes.h"
-#include "cluster/cluster.h"
-#include "controllers.h"
 #include "controllers/csi.h"
-#include "members/members.h"
 #include "placement/eligibility.h"
-#include "records/records.h"
-#include "registers/registers.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/registers/registers.h"
 
 /* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)

@@ -3,14 +3,14 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "cluster/cluster.h"
-#include "controllers.h"
-#include "members/members.h"
 #include "placement/eligibility.h"
-#include "records/records.h"
-#include "registers/roster_reset.h"
-#include "replication/replication.h"
-#include "writes/commits.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/registers/roster_reset.h"
+#include "src/core/step/replication/replication.h"
+#include "src/core/step/writes/commits.h"
 
 /* The size of a digest without buckets, which has two fields. */
 #define DIGEST_BYTES_MAX 32

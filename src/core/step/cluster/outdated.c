@@ -8,13 +8,13 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster/cluster.h"
-#include "members/members.h"
-#include "problems.h"
-#include "records/deletion_scope.h"
-#include "records/features.h"
-#include "records/records.h"
-#include "registers/registers.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/deletion_scope.h"
+#include "src/core/step/records/features.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/registers/registers.h"
 
 /* An agent that is kept out contacts some member every few seconds. */
 #define FORGET_MS 60000

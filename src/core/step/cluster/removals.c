@@ -3,10 +3,10 @@
  * it exists, the node counts as having left unless it responds. A node that finds its own removal
  * is evidently running, so it deletes the object, which readmits it everywhere. */
 
-#include "cluster/cluster.h"
-#include "members/members.h"
-#include "records/deletion_scope.h"
-#include "records/records.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/deletion_scope.h"
+#include "src/core/step/records/records.h"
 
 /* Deletes this node's own removal. Returns false if that has to be retried. */
 static bool rejoin(struct core *core)

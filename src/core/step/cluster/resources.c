@@ -2,12 +2,12 @@
  * Node. The node admits pods by them and announces them in its member record. */
 
 #include "base/bytes.h"
-#include "cluster/cluster.h"
-#include "members/members.h"
 #include "model/kube/kubernetes.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
-#include "records/records.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
 

@@ -1,14 +1,14 @@
 #include "shoal/shutdown.h"
 
-#include "cluster/cluster.h"
-#include "controllers.h"
 #include "controllers/csi.h"
 #include "controllers/volume_replicas.h"
-#include "members/majority.h"
-#include "records/records.h"
-#include "registers/registers.h"
-#include "registers/voters.h"
 #include "shoal/volume_replicas.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/members/majority.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/registers/registers.h"
+#include "src/core/step/registers/voters.h"
 
 /* Time that a pod may need beyond its grace period: to drain, to be killed and to be removed. */
 #define SHUTDOWN_EXTRA_MS (CONTROL_DRAIN_MS_MAX + 30000)

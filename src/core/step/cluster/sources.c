@@ -7,7 +7,7 @@
 #include "controllers/source_names.h"
 #include "model/decode/workload.h"
 #include "placement/source_queue.h"
-#include "registers/registers.h"
+#include "src/core/step/registers/registers.h"
 
 struct source_copies {
     struct model_source_copy *items;

@@ -1,14 +1,14 @@
 #include "shoal/volume_replicas.h"
 
 #include "base/bytes.h"
-#include "controllers.h"
 #include "controllers/csi.h"
 #include "controllers/pvc_protection.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
-#include "registers/registers.h"
 #include "shoal/csi.h"
 #include "shoal/storage_classes.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/registers/registers.h"
 
 const char *core_default_storage_class(const struct core *core)
 {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "acme/controller.h"
-#include "cluster/cluster.h"
-#include "keys/keys.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/keys/keys.h"
 
 /* Intervals for contacting members whose keys differ (CHECK_MS) and unreachable members that may
  * lack the current key (CHECK_LOST_MS). */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_KEYS_KEYS_H
 #define SHOAL_STEP_KEYS_KEYS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* ---- distribution.c */
 int keys_restore(struct core *core, struct bytes payload, struct error *error);

@@ -1,4 +1,4 @@
-#include "ring.h"
+#include "src/core/step/keys/ring.h"
 
 #include <string.h>
 

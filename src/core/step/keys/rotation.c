@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "keys/keys.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
+#include "src/core/step/keys/keys.h"
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {

@@ -2,8 +2,8 @@
 #ifndef SHOAL_STEP_KEYS_STATE_H
 #define SHOAL_STEP_KEYS_STATE_H
 
-#include "keys/ring.h"
 #include "shoal/core.h"
+#include "src/core/step/keys/ring.h"
 
 /* The cluster keys. Changes to `ring` take effect only once they are on disk and copied to
  * `durable`. */

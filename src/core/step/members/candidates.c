@@ -2,8 +2,8 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "members/members.h"
 #include "placement/eligibility.h"
+#include "src/core/step/members/members.h"
 
 static void read_allocated(const struct core *core, struct control_member *candidate)
 {

@@ -5,7 +5,7 @@
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
-#include "problems.h"
+#include "src/core/step/problems.h"
 #include "store/limits.h"
 
 #define OBJECTS_MAX_DEFAULT 100000

@@ -10,8 +10,8 @@
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "members/members.h"
 #include "model/object/owner.h"
+#include "src/core/step/members/members.h"
 
 bool core_is_banned(const struct core *core, uint64_t node)
 {

@@ -1,10 +1,10 @@
-#include "majority.h"
+#include "src/core/step/members/majority.h"
 
 #include "base/minmax.h"
-#include "members/members.h"
 #include "shoal/majority.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
-#include "writes/commits.h"
 
 /* Transmissions are counted instead of time, which also passes while this process is paused. */
 #define RESEND_MS  50

@@ -3,7 +3,7 @@
 #ifndef SHOAL_STEP_MEMBERS_MAJORITY_H
 #define SHOAL_STEP_MEMBERS_MAJORITY_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Polls are numbered consecutively, and one runs at a time. */
 struct majority {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_MEMBERS_MEMBERS_H
 #define SHOAL_STEP_MEMBERS_MEMBERS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* ---- peers.c */
 struct address swim_address_of(const struct wire_address *address);

@@ -1,7 +1,7 @@
-#include "outbox.h"
+#include "src/core/step/members/outbox.h"
 
 #include "base/bytes.h"
-#include "members/members.h"
+#include "src/core/step/members/members.h"
 
 void datagram_outbox_fini(struct datagram_outbox *outbox)
 {

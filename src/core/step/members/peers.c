@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "members/members.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
-#include "writes/commits.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
 
 /* After a restart, how long previously known members have to respond before their slots are
  * reassigned. */

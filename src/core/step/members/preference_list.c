@@ -4,10 +4,10 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "members/members.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
-#include "writes/commits.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
 
 const char *coordinator_key_text(struct bytes key, char text[static WIRE_OBJECT_KEY_BYTES_MAX + 1])
 {

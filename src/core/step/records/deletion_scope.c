@@ -1,9 +1,9 @@
 /* Limits a deletion to the objects that its writer has seen (docs/adr/0081). */
-#include "deletion_scope.h"
+#include "src/core/step/records/deletion_scope.h"
 
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
-#include "records/records.h"
+#include "src/core/step/records/records.h"
 
 static const uint8_t *namespace_uid_of(const struct core *core, const char *object_key,
                                        const char *creator_key)

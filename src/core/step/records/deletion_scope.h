@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_RECORDS_DELETION_SCOPE_H
 #define SHOAL_STEP_RECORDS_DELETION_SCOPE_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Sets the scope of the tombstone or the mark that `write` may become, and the Namespace of a new
  * object. `controller` is NULL for a client's write. */

@@ -1,12 +1,12 @@
 /* Finds the objects that an older agent would misread (docs/adr/0248). Every write passes through
  * `features_stamp`, so a row of the table is all that a new field or kind needs. */
-#include "features.h"
+#include "src/core/step/records/features.h"
 
 #include "base/text.h"
-#include "core_internal.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
+#include "src/core/step/core_internal.h"
 
 static const struct core_feature features[] = {
     {.schema = 0},

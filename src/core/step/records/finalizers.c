@@ -6,7 +6,7 @@
 #include "model/object/namespace.h"
 #include "model/object/statefulset_retention.h"
 #include "model/pod/mirror.h"
-#include "records/records.h"
+#include "src/core/step/records/records.h"
 
 /* Returns true for a Namespace that outlives its contents. */
 static bool is_terminating_namespace(const struct store_object *current,

@@ -9,7 +9,7 @@
 #include "gateway/controller.h"
 #include "model/kind.h"
 #include "model/object/revision.h"
-#include "records/records.h"
+#include "src/core/step/records/records.h"
 
 /* Watchers get the last body of a deleted object only if it is at most this large. */
 #define LAST_BODY_BYTES_MAX ((size_t)64 << 10)

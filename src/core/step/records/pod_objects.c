@@ -1,14 +1,14 @@
-#include "pod_objects.h"
+#include "src/core/step/records/pod_objects.h"
 
 #include <string.h>
 
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
-#include "members/members.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
-#include "records/records.h"
 #include "shoal/pod_objects.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
 #include "store/pod_phase.h"
 
 json_t *core_pod_owner(const struct core *core, const struct wire_assignment *assignment)

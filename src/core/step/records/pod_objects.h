@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_RECORDS_POD_OBJECTS_H
 #define SHOAL_STEP_RECORDS_POD_OBJECTS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Gives a new mirror or released Pod the UID of its pod. */
 void pods_choose_uid(struct store_request *write);

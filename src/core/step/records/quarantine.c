@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/quarantine.h"
-#include "records/records.h"
+#include "src/core/step/records/records.h"
 
 /* Minimum lifetime of a quarantine record. Even after its version is gone, it counts toward
  * blocking the namespace. */

@@ -3,13 +3,13 @@
 
 #include "base/text.h"
 #include "controllers/changes.h"
-#include "members/members.h"
 #include "model/kind.h"
 #include "model/object/status_register.h"
-#include "problems.h"
-#include "records/pod_objects.h"
-#include "records/records.h"
 #include "shoal/durability.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/pod_objects.h"
+#include "src/core/step/records/records.h"
 
 /* ---- This node's status */
 

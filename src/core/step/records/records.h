@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_RECORDS_RECORDS_H
 #define SHOAL_STEP_RECORDS_RECORDS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Maximum sequence number of a record; only forged records reach it. A node exits if it receives a
  * record of its own above RECORD_SEQ_OWN_MAX, so that it never runs out of numbers. */

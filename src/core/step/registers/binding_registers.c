@@ -1,7 +1,7 @@
-#include "binding_registers.h"
+#include "src/core/step/registers/binding_registers.h"
 
-#include "core_internal.h"
 #include "model/object/binding_register.h"
+#include "src/core/step/core_internal.h"
 
 /* The binding is not obsolete if a new PVC has the deleted PVC's name, because that PVC may inherit
  * it. */

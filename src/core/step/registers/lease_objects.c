@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core_internal.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "shoal/leases.h"
+#include "src/core/step/core_internal.h"
 
 bool core_outlived_namespace(const struct core *core, struct bytes namespace_name,
                              wall_ms_t written_wall_ms)

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_REGISTERS_REGISTERS_H
 #define SHOAL_STEP_REGISTERS_REGISTERS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* ---- registers.c */
 struct registers *strong_new(const struct core_config *config);

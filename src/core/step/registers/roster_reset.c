@@ -1,14 +1,14 @@
 /* Voters that start without hearing of a reset still have their roster, and a majority of them
  * grants leases. Unless there is only one (sole_voter.h), the administrator must prevent that
  * (docs/adr/0190). */
-#include "roster_reset.h"
+#include "src/core/step/registers/roster_reset.h"
 
 #include <inttypes.h>
 
 #include "base/bytes.h"
-#include "members/majority.h"
-#include "members/members.h"
 #include "shoal/majority.h"
+#include "src/core/step/members/majority.h"
+#include "src/core/step/members/members.h"
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63

@@ -1,9 +1,9 @@
-#include "sole_voter.h"
+#include "src/core/step/registers/sole_voter.h"
 
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "members/majority.h"
-#include "members/members.h"
+#include "src/core/step/members/majority.h"
+#include "src/core/step/members/members.h"
 
 /* The record has the state in one byte, then the peer and both clocks. */
 #define SOLE_VOTER_KEY   EFFECT_META_PREFIX "sole-voter"

@@ -1,11 +1,11 @@
-#include "voters.h"
+#include "src/core/step/registers/voters.h"
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "members/members.h"
 #include "placement/health.h"
-#include "replication/replication.h"
 #include "shoal/majority.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 /* A voter is replaced after being down for this long, which outlasts a reboot. */
 #define VOTER_ABSENT_MS 300000

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_REGISTERS_VOTERS_H
 #define SHOAL_STEP_REGISTERS_VOTERS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* A node gets a vote after it has been up for this long, which outlasts agent startup and flapping
  * links. */

@@ -1,7 +1,7 @@
 /* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
 #include "base/bytes.h"
-#include "members/members.h"
-#include "replication/replication.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 /* Maximum queries per round about nodes or generations that have records in the store but are
  * unknown to membership. These died before this node joined, and their assignments stay valid until

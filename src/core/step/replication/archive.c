@@ -9,10 +9,10 @@
 
 #include "base/backoff.h"
 #include "base/text.h"
-#include "problems.h"
-#include "records/records.h"
-#include "replication/replication.h"
 #include "shoal/set_aside.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/replication/replication.h"
 
 /* A copy is abandoned if its next page takes longer than this. */
 #define PAGE_TIMEOUT_MS 5000

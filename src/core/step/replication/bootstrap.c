@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "problems.h"
-#include "replication/replication.h"
 #include "shoal/durability.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/replication/replication.h"
 
 /* How long a join may take before it is reported as a problem. */
 #define REPORT_AFTER_MS 2000

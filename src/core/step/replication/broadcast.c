@@ -1,7 +1,7 @@
 /* Sends queued updates to random members in dedicated packets, with hints about records they may
  * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
-#include "members/members.h"
-#include "replication/replication.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 static void put_hints(struct core *core, struct buf *packet, size_t members_count)
 {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "problems.h"
-#include "records/records.h"
-#include "replication/replication.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/replication/replication.h"
 
 #define SECOND_MS INT64_C(1000)
 #define MINUTE_MS (60 * SECOND_MS)

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
-#include "members/members.h"
-#include "replication/replication.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */
 #define ROUND_TRIP_MAX_MS 400

@@ -4,7 +4,7 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "replication/replication.h"
+#include "src/core/step/replication/replication.h"
 
 /* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
 struct digest_seen {

@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "controllers/pod_use.h"
-#include "members/members.h"
-#include "replication/replication.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 /* Interval between queries to a member: about the time an agent needs to restart and catch up. */
 #define QUERY_AGAIN_MS 200

@@ -1,8 +1,8 @@
 /* Sends the records that this node writes to every member once, in batches that travel through one
  * relay for each group of members. Only the IDs of batches are gossiped (proto/gossip.md 8.5). */
 #include "base/array.h"
-#include "members/members.h"
-#include "replication/replication.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 
 /* Groups have sqrt(N) members, which balances the work of writers and relays. Below the minimum, a
  * second hop is not worth its delay. The maximum limits what one datagram can cost a relay. */

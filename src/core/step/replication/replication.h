@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_REPLICATION_REPLICATION_H
 #define SHOAL_STEP_REPLICATION_REPLICATION_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Anti-entropy timing. The STORM and FAST periods apply while state is known to differ. After
  * SYNC_ASSUMED_MS, a node counts as synchronized even if constant writes keep the digests

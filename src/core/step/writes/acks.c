@@ -9,10 +9,10 @@
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "commits.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
-#include "writes/writes.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 
 /* Maximum waiting writes. Further ones are rejected before anything is written. */
 #define ACKS_MAX 1024

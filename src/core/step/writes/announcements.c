@@ -1,12 +1,12 @@
-#include "announcements.h"
+#include "src/core/step/writes/announcements.h"
 
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "commits.h"
-#include "members/members.h"
-#include "writes/writes.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 
 #define ANNOUNCEMENTS_MAX       1024
 #define ANNOUNCEMENTS_BYTES_MAX ((size_t)16 << 20)

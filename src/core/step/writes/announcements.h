@@ -4,7 +4,7 @@
 #ifndef SHOAL_STEP_WRITES_ANNOUNCEMENTS_H
 #define SHOAL_STEP_WRITES_ANNOUNCEMENTS_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* A voter resumes no deletion that was announced less than this long ago. */
 #define ANNOUNCEMENT_RESUME_MIN_MS 1000

@@ -1,7 +1,7 @@
 /* The exchanges of messages of a coordinated write: whom the origin asks, and whose responses it
  * needs (proto/commits.md 3). */
 #include "base/state_table.h"
-#include "commits.h"
+#include "src/core/step/writes/commits.h"
 
 /* How long a round waits for the nodes to agree on the coordinator. Nodes that cannot reach each
  * other may never agree. */

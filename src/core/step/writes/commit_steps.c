@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "commits.h"
-#include "records/records.h"
 #include "shoal/majority.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 #include "store/precedence.h"
-#include "writes/writes.h"
 
 static void fetch_from_coordinator(struct core *core, struct commit *commit)
 {

@@ -1,6 +1,6 @@
 /* The writes of this node's clients that wait for other nodes to decide them: limits, timeouts,
  * retransmission and replies (proto/commits.md 3 and 6). */
-#include "commits.h"
+#include "src/core/step/writes/commits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,9 +12,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
-#include "members/members.h"
 #include "shoal/durability.h"
-#include "writes/writes.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/writes.h"
 
 /* Limits of the waiting writes. Further ones are rejected before anything is written. */
 #define COMMITS_MAX    1024

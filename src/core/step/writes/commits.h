@@ -4,9 +4,9 @@
 #ifndef SHOAL_STEP_WRITES_COMMITS_H
 #define SHOAL_STEP_WRITES_COMMITS_H
 
-#include "announcements.h"
-#include "core_internal.h"
-#include "members/majority.h"
+#include "src/core/step/core_internal.h"
+#include "src/core/step/members/majority.h"
+#include "src/core/step/writes/announcements.h"
 #include "store/proposals.h"
 
 /* The coordinator, its successor, and one more node that is read after a membership change. */

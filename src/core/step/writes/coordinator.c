@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "commits.h"
-#include "records/records.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/writes/commits.h"
 
 /* ---- The preference list */
 

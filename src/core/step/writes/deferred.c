@@ -5,11 +5,11 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "commits.h"
-#include "members/members.h"
 #include "model/kind.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 #include "store/revision.h"
-#include "writes/writes.h"
 
 /* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define DEFERRED_MS  200

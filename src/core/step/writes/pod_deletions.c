@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "shoal/evictions.h"
-#include "writes/writes.h"
+#include "src/core/step/writes/writes.h"
 
 /* Further deletions do not wait. */
 #define POD_DELETIONS_MAX 1024

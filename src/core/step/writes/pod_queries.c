@@ -1,8 +1,8 @@
 /* Reads what only the controllers know about the pods of workloads. */
-#include "controllers.h"
 #include "controllers/pod_objects.h"
-#include "records/records.h"
 #include "shoal/pod_objects.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/records/records.h"
 
 bool core_pod_mirror(struct core *core, const struct wire_assignment *assignment,
                      struct buf *ret_body)

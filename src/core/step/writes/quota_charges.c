@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "commits.h"
 #include "model/kind.h"
 #include "shoal/coordinator.h"
 #include "shoal/quotas.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 #include "store/count.h"
-#include "writes/writes.h"
 
 bool core_has_quota(const struct core *core, const char *namespace_name)
 {

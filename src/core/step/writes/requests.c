@@ -1,10 +1,10 @@
 /* Dispatches the requests of clients. */
 #include "base/assert.h"
-#include "cluster/cluster.h"
-#include "keys/keys.h"
-#include "registers/registers.h"
-#include "writes/commits.h"
-#include "writes/writes.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/keys/keys.h"
+#include "src/core/step/registers/registers.h"
+#include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 
 static bool is_about_keys(enum core_verb verb)
 {

@@ -1,7 +1,7 @@
 /* Restores or discards the objects that were set aside (replication/archive.c). */
-#include "records/records.h"
+#include "src/core/step/records/records.h"
+#include "src/core/step/writes/writes.h"
 #include "store/archive.h"
-#include "writes/writes.h"
 
 static void discard(struct core *core, const char *key)
 {

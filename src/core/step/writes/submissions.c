@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "controllers.h"
-#include "writes/writes.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/writes/writes.h"
 
 /* A write is never acknowledged on a broken disk, and a controller must not wait for it forever. */
 static bool is_disk_stuck(const struct core *core)

@@ -1,7 +1,7 @@
 /* Connects CORE_VOLUME requests to the controller that changes bindings. */
-#include "controllers.h"
 #include "controllers/volume_moves.h"
-#include "writes/writes.h"
+#include "src/core/step/controllers.h"
+#include "src/core/step/writes/writes.h"
 
 void volume_requests_take(struct core *core, const struct core_request *request)
 {

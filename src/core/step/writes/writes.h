@@ -2,7 +2,7 @@
 #ifndef SHOAL_STEP_WRITES_WRITES_H
 #define SHOAL_STEP_WRITES_WRITES_H
 
-#include "core_internal.h"
+#include "src/core/step/core_internal.h"
 
 /* Maximum requests that wait for the disk. */
 #define REPLIES_MAX 4096

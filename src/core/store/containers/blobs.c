@@ -1,4 +1,4 @@
-#include "blobs.h"
+#include "src/core/store/containers/blobs.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "index.h"
+#include "src/core/store/containers/index.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "slab.h"
+#include "src/core/store/containers/slab.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
-#include "decode_cache.h"
+#include "src/core/store/encoding/decode_cache.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "records/records.h"
+#include "src/core/store/records/records.h"
 
 struct decoded {
     union {

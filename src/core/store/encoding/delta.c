@@ -1,4 +1,4 @@
-#include "delta.h"
+#include "src/core/store/encoding/delta.h"
 
 #include <string.h>
 

@@ -2,14 +2,14 @@
  * an assignment is stored without its head (node, version, pod and slot, which `struct record`
  * already has), as a delta against another assignment of its workload. The encoding is canonical
  * (proto/README.md), so unpacking restores the exact bytes, including unknown fields. */
-#include "records/records.h"
+#include "src/core/store/records/records.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "decode_cache.h"
-#include "delta.h"
+#include "src/core/store/encoding/decode_cache.h"
+#include "src/core/store/encoding/delta.h"
 
 /* Maximum size of a useful delta: half of the record's size. */
 #define WORTH(size_bytes) ((size_bytes) / 2)

@@ -3,8 +3,8 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "entries.h"
-#include "serials.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/objects/serials.h"
 
 /* Maximum tombstones per page. The receiver merges a page in one step, in about 2 ms. */
 #define PAGE_TOMBSTONES_MAX 256

@@ -1,4 +1,4 @@
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 

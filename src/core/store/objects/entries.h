@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_OBJECTS_ENTRIES_H
 #define SHOAL_STORE_OBJECTS_ENTRIES_H
 
-#include "store_internal.h"
+#include "src/core/store/store_internal.h"
 
 /* The generation of a tombstone that orphans its dependents (proto/state.md 3.10). */
 #define GENERATION_ORPHANING ((uint64_t)INT64_MAX)

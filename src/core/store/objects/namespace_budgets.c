@@ -1,6 +1,6 @@
 /* Per-namespace shares of the store's limits (proto/state.md 7). They apply only to local writes,
  * because rejecting records from peers would make merges depend on arrival order. */
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 

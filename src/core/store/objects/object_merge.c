@@ -3,13 +3,13 @@
  * tombstone with the scope `name` also removes the older versions of other UIDs. The result does
  * not depend on the order, repetition or grouping of merges. If a version loses to one whose
  * content ranks lower, this node writes it again. */
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "serials.h"
+#include "src/core/store/objects/serials.h"
 
 /* How much a record can grow if it gets a parent, an original, a creator and another version. */
 #define REISSUE_GROWTH_BYTES_MAX 96

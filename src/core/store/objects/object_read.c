@@ -1,9 +1,9 @@
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 
 #include "base/text.h"
-#include "records/records.h"
+#include "src/core/store/records/records.h"
 #include "store/count.h"
 #include "store/deleted_version.h"
 #include "store/lineage.h"

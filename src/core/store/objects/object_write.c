@@ -1,6 +1,6 @@
 /* Local object writes: checks the request's preconditions, builds the next version, and merges
  * it. */
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "serials.h"
+#include "src/core/store/objects/serials.h"
 #include "store/proposals.h"
 #include "store/revision.h"
 

@@ -1,5 +1,5 @@
 /* Produces the disk writes that keep the persisted objects equal to those in memory. */
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/integer.h"
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 /* The bits that count the writes of one term. */
 #define COUNT_MASK ((UINT64_C(1) << 24) - 1)

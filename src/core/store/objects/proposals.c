@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 #include "store/precedence.h"
 
 /* A creation without a parent may follow a tombstone that is this much older, because its writer

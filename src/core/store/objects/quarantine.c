@@ -5,7 +5,7 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 static int compare_versions(const void *left, const void *right)
 {

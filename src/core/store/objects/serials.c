@@ -1,11 +1,11 @@
 /* Each agent run gives consecutive serial numbers to the objects that it creates. When a tombstone
  * is dropped, its object's serial is added to a grow-only set. The set is stored as ranges, so a
  * million deleted Jobs can fit in a single range. See docs/adr/0066. */
-#include "serials.h"
+#include "src/core/store/objects/serials.h"
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 /* ---- Assigning serials */
 

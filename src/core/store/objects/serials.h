@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_OBJECTS_SERIALS_H
 #define SHOAL_STORE_OBJECTS_SERIALS_H
 
-#include "store_internal.h"
+#include "src/core/store/store_internal.h"
 
 /* The size of one serial in `other_serials`. */
 #define SERIAL_BYTES 16

@@ -7,8 +7,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "entries.h"
-#include "serials.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/objects/serials.h"
 #include "store/archive.h"
 
 /* ---- The copies */

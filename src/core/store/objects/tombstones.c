@@ -1,10 +1,10 @@
 /* Decides which tombstones are in the digest and which are dropped (proto/state.md 4). The
  * decisions depend only on the stored versions, not on this node's clock, so nodes with the same
  * records have the same digest. */
-#include "entries.h"
+#include "src/core/store/objects/entries.h"
 
 #include "base/assert.h"
-#include "serials.h"
+#include "src/core/store/objects/serials.h"
 
 /* How long a burst of deletions may exceed `tombstones_max`. The garbage collector needs an owner's
  * tombstone until it has deleted the last dependent, and there can be 100,000 of them. */

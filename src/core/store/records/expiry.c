@@ -1,7 +1,7 @@
 /* Expires records locally, which never affects the digest (proto/state.md 5.4). A decline is
  * visible for `hold_ms` and then kept hidden for `STORE_TOMBSTONE_KEEP_MS`. Released assignments
  * and the last generations of forgotten nodes are kept for the same time. */
-#include "records.h"
+#include "src/core/store/records/records.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_RECORDS_INCOMING_H
 #define SHOAL_STORE_RECORDS_INCOMING_H
 
-#include "records.h"
+#include "src/core/store/records/records.h"
 
 struct incoming {
     struct store *store;

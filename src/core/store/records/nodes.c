@@ -1,6 +1,6 @@
 /* The table of nodes that publish T2 records, and the timers for expiring records and forgotten
  * nodes. */
-#include "records.h"
+#include "src/core/store/records/records.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

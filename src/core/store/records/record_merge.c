@@ -1,6 +1,6 @@
 /* Merges assignments and declines, and holds the logic common to all T2 records (proto/state.md 5).
  * The newest (generation, seq) wins. Node statuses are in status_merge.c. */
-#include "incoming.h"
+#include "src/core/store/records/incoming.h"
 
 #include "base/memory.h"
 

@@ -1,6 +1,6 @@
 /* Writes this node's T2 records. Each gets the next (generation, seq) and is merged like any other
  * record. */
-#include "records.h"
+#include "src/core/store/records/records.h"
 
 #include "base/assert.h"
 

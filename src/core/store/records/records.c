@@ -1,4 +1,4 @@
-#include "records.h"
+#include "src/core/store/records/records.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_RECORDS_H
 #define SHOAL_STORE_RECORDS_H
 
-#include "store_internal.h"
+#include "src/core/store/store_internal.h"
 
 /* A search key for the record indexes. A NULL UID sorts first. */
 struct record_probe {

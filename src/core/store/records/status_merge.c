@@ -1,7 +1,7 @@
 /* Merges node statuses (proto/state.md 5). The newest status wins. If it lacks
  * `assignments_complete`, the last status that had it is kept as a separate record. That record's
  * generation decides which assignments and declines are valid. */
-#include "incoming.h"
+#include "src/core/store/records/incoming.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
 static int compare_to_newest(const struct incoming *incoming, const struct status *status)

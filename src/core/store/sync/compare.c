@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "exchange.h"
+#include "src/core/store/sync/exchange.h"
 
 struct comparison {
     struct response response;

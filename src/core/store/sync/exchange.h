@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_SYNC_EXCHANGE_H
 #define SHOAL_STORE_SYNC_EXCHANGE_H
 
-#include "items.h"
+#include "src/core/store/sync/items.h"
 
 /* ---- sync.c: writes records to a stream, up to the size limit of a response */
 

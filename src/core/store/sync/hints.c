@@ -1,10 +1,10 @@
 /* Hints are `summaries` of a few records, sent in a datagram (proto/state.md 6.9). A node that
  * lacks a hinted version requests it. A slow node gets the same hint from many peers before the
  * first response, so requests are rate limited. */
-#include "hints.h"
+#include "src/core/store/sync/hints.h"
 
 #include "base/memory.h"
-#include "items.h"
+#include "src/core/store/sync/items.h"
 
 /* Rate limit: request a record from at most two peers per interval; the second covers a lost
  * response. Hints for one record keep arriving for about 100 ms. */

@@ -2,8 +2,8 @@
 #ifndef SHOAL_STORE_SYNC_HINTS_H
 #define SHOAL_STORE_SYNC_HINTS_H
 
+#include "src/core/store/store_internal.h"
 #include "store/sync.h"
-#include "store_internal.h"
 
 /* Appends a `want` for up to eight hinted records that are missing and were not requested
  * recently. */

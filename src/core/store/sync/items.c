@@ -1,10 +1,10 @@
-#include "items.h"
+#include "src/core/store/sync/items.h"
 
 #include "base/integer.h"
 #include "base/memory.h"
-#include "objects/entries.h"
-#include "objects/serials.h"
-#include "records/records.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/objects/serials.h"
+#include "src/core/store/records/records.h"
 #include "store/store.h"
 
 static struct item item_of_entry(const struct store *store, uint32_t id)

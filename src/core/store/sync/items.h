@@ -2,7 +2,7 @@
 #ifndef SHOAL_STORE_SYNC_ITEMS_H
 #define SHOAL_STORE_SYNC_ITEMS_H
 
-#include "store_internal.h"
+#include "src/core/store/store_internal.h"
 
 struct item {
     uint64_t key_hash, high, low;

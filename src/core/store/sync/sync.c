@@ -2,9 +2,9 @@
  * with a digest that has `more` set, and the peer continues as long as it makes progress. */
 
 #include "base/memory.h"
-#include "exchange.h"
-#include "hints.h"
-#include "items.h"
+#include "src/core/store/sync/exchange.h"
+#include "src/core/store/sync/hints.h"
+#include "src/core/store/sync/items.h"
 #include "store/archive.h"
 
 /* Maximum summaries per message, about 900 kB. */

@@ -10,12 +10,12 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "encoding/yaml/scalar.h"
-#include "json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/scalar.h"
 
 /* Maximum digits of an integer, so that it always fits in json_int_t. */
 #define DIGITS_MAX          18

@@ -1,4 +1,4 @@
-#include "json.h"
+#include "src/model/encoding/json/json.h"
 
 #include <string.h>
 

@@ -8,7 +8,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jsonpath_internal.h"
+#include "src/model/encoding/jsonpath/jsonpath_internal.h"
 
 struct search {
     json_t *document;

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "jsonpath_internal.h"
+#include "src/model/encoding/jsonpath/jsonpath_internal.h"
 
 /* Maximum nesting of filters and of ranges. */
 #define DEPTH_MAX 8

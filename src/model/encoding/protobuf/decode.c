@@ -6,12 +6,12 @@
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/protobuf_tables.h"
 #include "model/encoding/protobuf_wire.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/schema/limits.h"
-#include "validation/times.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/times.h"
 
 #define CANNOT_READ "cannot decode the protobuf body: "
 /* Maximum values in a protobuf body. Go clients also send zeros that JSON omits, which about

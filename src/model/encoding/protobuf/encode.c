@@ -6,11 +6,11 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_tables.h"
-#include "validation/times.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/validation/times.h"
 
 /* Each function appends to `output`, and returns false if the value has the wrong type. */
 

@@ -1,4 +1,4 @@
-#include "document.h"
+#include "src/model/encoding/yaml/document.h"
 
 #include <string.h>
 
@@ -6,11 +6,11 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/yaml_modern.h"
-#include "parser.h"
-#include "segments.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/parser.h"
+#include "src/model/encoding/yaml/segments.h"
 
 /* --- JSON escapes --- */
 

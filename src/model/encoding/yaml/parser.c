@@ -1,15 +1,15 @@
 /* Builds JSON from YAML events. An alias shares its anchor's value, which is never modified, so it
  * costs no memory. Each use is still charged at its expanded size, because later passes walk it
  * every time. This prevents "billion laughs" attacks. Merge keys are charged the same way. */
-#include "parser.h"
+#include "src/model/encoding/yaml/parser.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "segments.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/segments.h"
 
 /* Maximum anchors per document. Lookups are linear, and no real manifest needs more. */
 #define ANCHORS_MAX 200

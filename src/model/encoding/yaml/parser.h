@@ -5,7 +5,7 @@
 #include <yaml.h>
 
 #include "model/encoding/yaml_reader.h"
-#include "positions.h"
+#include "src/model/encoding/yaml/positions.h"
 
 struct model_compose_anchor;
 

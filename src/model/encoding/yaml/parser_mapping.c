@@ -4,9 +4,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
-#include "parser.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/parser.h"
 
 #define KEY_SHOWN_CHARS_MAX 64
 /* More duplicate keys than this are always an error, because each one costs a scan of its map. */

@@ -4,9 +4,9 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
-#include "parser.h"
-#include "scalar.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/parser.h"
+#include "src/model/encoding/yaml/scalar.h"
 
 struct model_position model_compose_position(const struct model_composer *composer,
                                              yaml_mark_t mark)

@@ -1,4 +1,4 @@
-#include "positions.h"
+#include "src/model/encoding/yaml/positions.h"
 
 #include <string.h>
 

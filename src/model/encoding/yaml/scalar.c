@@ -1,4 +1,4 @@
-#include "scalar.h"
+#include "src/model/encoding/yaml/scalar.h"
 
 #include <errno.h>
 #include <math.h>
@@ -8,7 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "encoding/json/json.h"
+#include "src/model/encoding/json/json.h"
 
 /* Maximum length of a number. Longer scalars are strings. */
 #define NUMBER_CHARS_MAX 128

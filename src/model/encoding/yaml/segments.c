@@ -1,4 +1,4 @@
-#include "segments.h"
+#include "src/model/encoding/yaml/segments.h"
 
 #include <string.h>
 

@@ -7,8 +7,8 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "encoding/json/json.h"
-#include "scalar.h"
+#include "src/model/encoding/json/json.h"
+#include "src/model/encoding/yaml/scalar.h"
 
 /* Maximum output nesting: more than `model_limits.depth_max` plus an enclosing List. */
 #define DEPTH_MAX 80

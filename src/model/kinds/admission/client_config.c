@@ -4,8 +4,8 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "matching.h"
-#include "validation/formats.h"
+#include "src/model/kinds/admission/matching.h"
+#include "src/model/validation/formats.h"
 
 void model_check_admission_service_reference(struct model_checker *checker, json_t *service,
                                              const struct model_path *path)

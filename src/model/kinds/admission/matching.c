@@ -1,4 +1,4 @@
-#include "matching.h"
+#include "src/model/kinds/admission/matching.h"
 
 #include <string.h>
 

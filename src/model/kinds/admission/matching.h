@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_KINDS_ADMISSION_MATCHING_H
 #define SHOAL_MODEL_KINDS_ADMISSION_MATCHING_H
 
-#include "kinds/common.h"
 #include "model/admission/request.h"
+#include "src/model/kinds/common.h"
 
 /* clang-format off */
 /* clang-format on */

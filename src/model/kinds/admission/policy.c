@@ -1,13 +1,13 @@
 /* admissionregistration.k8s.io/v1 ValidatingAdmissionPolicy and its binding. */
 #include <string.h>
 
-#include "admission/policy_programs.h"
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
-#include "matching.h"
 #include "model/admission/policy.h"
-#include "validation/formats.h"
+#include "src/model/admission/policy_programs.h"
+#include "src/model/kinds/admission/matching.h"
+#include "src/model/validation/formats.h"
 
 #define REPORT(path, name, reason, ...)                                                            \
     model_check_report(checker, MODEL_PATH_KEY((path), (name)), MODEL_REASON_##reason, __VA_ARGS__)

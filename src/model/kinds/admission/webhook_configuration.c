@@ -5,7 +5,7 @@
 #include "base/array.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "matching.h"
+#include "src/model/kinds/admission/matching.h"
 
 static void check_review_versions(struct model_checker *checker, const json_t *list,
                                   const struct model_path *path)

@@ -1,9 +1,9 @@
 /* batch/v1 CronJob: creates Jobs on a schedule. */
 #include <string.h>
 
-#include "decode/template.h"
-#include "kinds/common.h"
 #include "model/units/timestamp.h"
+#include "src/model/decode/template.h"
+#include "src/model/kinds/common.h"
 
 /* Maximum CronJob name length. Its Jobs' names add "-" and a timestamp, and must fit in a label. */
 #define NAME_CHARS_MAX 52

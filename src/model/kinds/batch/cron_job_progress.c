@@ -1,7 +1,7 @@
 /* shoal.dev/v1 CronJobProgress: the last scheduled time that a CronJob or Pipeline handled, so that
  * no node starts that run again. The controller writes this object, which serves as the owner's
  * status. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Last Schedule", "string", false, NULL, "status.lastScheduleTime"},

@@ -1,4 +1,4 @@
-#include "failure_policy.h"
+#include "src/model/kinds/batch/failure_policy.h"
 
 #include <string.h>
 

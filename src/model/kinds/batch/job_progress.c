@@ -1,7 +1,7 @@
 /* shoal.dev/v1 JobProgress: records which completions of a Job have finished, so that no node runs
  * them again. The Job controller writes it. Other records of workloads also use this kind
  * (core/controllers/state/progress_records.h). */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Succeeded", "string", false, NULL, "succeeded"},

@@ -1,6 +1,6 @@
 /* shoal.dev/v1 Pipeline: a graph of steps with parameters. A PipelineRun executes it. */
 #include "base/array.h"
-#include "steps.h"
+#include "src/model/kinds/batch/steps.h"
 
 /* Length of a run's name suffix: "-x8k2p", or "-29459520" for a scheduled run. */
 #define RUN_CHARS       6

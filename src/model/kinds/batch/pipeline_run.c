@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "steps.h"
+#include "src/model/kinds/batch/steps.h"
 
 void model_check_pipeline_run(struct model_checker *checker, json_t *object,
                               const struct model_path *path)

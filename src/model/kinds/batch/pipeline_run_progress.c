@@ -1,6 +1,6 @@
 /* shoal.dev/v1 PipelineRunProgress: the results of a PipelineRun's steps. The controller writes it,
  * and it serves as the run's status. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Status", "string", false, NULL, "status.phase"},

@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
-#include "pipeline/condition.h"
-#include "steps.h"
+#include "src/model/kinds/batch/steps.h"
+#include "src/model/pipeline/condition.h"
 
 static void check_grid(struct model_checker *checker, const json_t *object,
                        const struct model_path *path)

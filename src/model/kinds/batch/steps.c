@@ -1,4 +1,4 @@
-#include "steps.h"
+#include "src/model/kinds/batch/steps.h"
 
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/validation/suggest.h"
-#include "pipeline/references.h"
+#include "src/model/pipeline/references.h"
 
 /* Maximum $(...) references in all steps. Each one costs a search of the parameters or steps. */
 #define REFERENCES_MAX 5000

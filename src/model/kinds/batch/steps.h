@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_KINDS_BATCH_STEPS_H
 #define SHOAL_MODEL_KINDS_BATCH_STEPS_H
 
-#include "kinds/common.h"
 #include "model/pipeline/pipeline.h"
+#include "src/model/kinds/common.h"
 
 /* Validates the steps together: names, order, references and the resulting Jobs. `suffix_chars` is
  * the length that a run's name adds to the object's name. */

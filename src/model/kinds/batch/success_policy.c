@@ -1,4 +1,4 @@
-#include "success_policy.h"
+#include "src/model/kinds/batch/success_policy.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_KINDS_BATCH_SUCCESS_POLICY_H
 #define SHOAL_MODEL_KINDS_BATCH_SUCCESS_POLICY_H
 
-#include "kinds/common.h"
 #include "model/decode/workload.h"
+#include "src/model/kinds/common.h"
 
 /* Checks the policy against the other fields of a Job's `spec`. */
 void model_check_success_policy(struct model_checker *checker, const json_t *spec,

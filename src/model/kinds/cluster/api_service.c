@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/object/scale_decision.h"
+#include "src/model/kinds/common.h"
 
 static void check_group(struct model_checker *checker, const json_t *spec,
                         const struct model_path *path)

@@ -1,6 +1,6 @@
 /* The kind that stands for all custom resources. The core needs only their metadata, so nothing
  * below the API server depends on a CustomResourceDefinition. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 const struct model_kind_info model_kind_custom = {
     .kind = MODEL_KIND_CUSTOM,

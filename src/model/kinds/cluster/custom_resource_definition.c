@@ -1,8 +1,8 @@
 /* apiextensions.k8s.io/v1 CustomResourceDefinition. */
-#include "custom/definition_rules.h"
-#include "kinds/common.h"
 #include "model/custom/definition.h"
 #include "model/schema/limits.h"
+#include "src/model/custom/definition_rules.h"
+#include "src/model/kinds/common.h"
 
 /* ---- The definition */
 

@@ -3,11 +3,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "event_v1.h"
-#include "kinds/common.h"
 #include "model/units/timestamp.h"
-#include "validation/formats.h"
-#include "validation/times.h"
+#include "src/model/kinds/cluster/event_v1.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
+#include "src/model/validation/times.h"
 
 /* ---- Schema */
 

@@ -1,11 +1,11 @@
-#include "event_v1.h"
+#include "src/model/kinds/cluster/event_v1.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
-#include "kinds/common.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 #define API_VERSION "events.k8s.io/v1"
 

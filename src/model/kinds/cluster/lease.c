@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "kinds/common.h"
-#include "validation/times.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/times.h"
 
 void model_check_lease_spec(struct model_checker *checker, json_t *spec,
                             const struct model_path *path)

@@ -6,8 +6,8 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/pipeline/pipeline.h"
+#include "src/model/kinds/common.h"
 
 void model_loaded_image_key(const char *name, struct model_key *ret_key)
 {

@@ -1,6 +1,6 @@
 /* core/v1 Namespace: a scope for object names. Deleting it deletes the objects in it. */
-#include "admission/pod_security.h"
-#include "kinds/common.h"
+#include "src/model/admission/pod_security.h"
+#include "src/model/kinds/common.h"
 
 /* Labels the namespace with its name, as Kubernetes does, so that selectors can find it. */
 void model_check_namespace(struct model_checker *checker, json_t *object,

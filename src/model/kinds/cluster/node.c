@@ -6,11 +6,11 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/display.h"
 #include "model/validation/node.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 static void fill_status(const json_t *node, struct model_cell *cell)
 {

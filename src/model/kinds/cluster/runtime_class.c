@@ -3,7 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_overhead(struct model_checker *checker, json_t *object,
                           const struct model_path *path)

@@ -8,8 +8,8 @@
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/validation/name.h"
+#include "src/model/kinds/common.h"
 
 /* ---- ACMEIssuer */
 

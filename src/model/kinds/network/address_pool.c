@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 /* Returns true if hosts on a LAN can have all of these addresses. */
 static bool is_usable(struct number_range range)

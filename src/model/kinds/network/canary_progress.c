@@ -1,6 +1,6 @@
 /* shoal.dev/v1 CanaryProgress: the step that a canary has reached (model/object/canary.h). Written
  * by the canary controller. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Ingress", "string", false, NULL, "status.ingress"},

@@ -5,9 +5,9 @@
 
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/decode/endpoints.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
 

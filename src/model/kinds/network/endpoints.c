@@ -2,7 +2,7 @@
  * the Service has a selector, and written by users otherwise. */
 #include "model/decode/endpoints.h"
 #include "base/json_foreach.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_endpoint_address_fields(struct model_checker *checker, json_t *object,
                                          const struct model_path *path)

@@ -9,11 +9,11 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "decode/access_annotations.h"
-#include "kinds/common.h"
-#include "validation/acme_annotations.h"
-#include "validation/foreign_annotations.h"
-#include "validation/formats.h"
+#include "src/model/decode/access_annotations.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/acme_annotations.h"
+#include "src/model/validation/foreign_annotations.h"
+#include "src/model/validation/formats.h"
 
 /* ---- ingress-nginx annotations, which are common in real manifests */
 

@@ -1,6 +1,6 @@
 /* networking.k8s.io/v1 IngressClass: names the controller that serves Ingresses of this class. */
-#include "kinds/common.h"
 #include "model/decode/ingress.h"
+#include "src/model/kinds/common.h"
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {

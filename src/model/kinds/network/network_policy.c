@@ -2,7 +2,7 @@
  * (model/decode/network_policy.h). */
 #include "model/decode/network_policy.h"
 #include "base/json_text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const char *const types[] = {"Ingress", "Egress", NULL};
 

@@ -7,10 +7,10 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/decode/service.h"
 #include "model/decode/service_range.h"
-#include "validation/foreign_annotations.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/foreign_annotations.h"
 
 /* ---- cross-field validation */
 

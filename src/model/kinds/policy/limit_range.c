@@ -2,12 +2,12 @@
  * (model/admission/limit_range.h). */
 #include <string.h>
 
-#include "admission/resource_amounts.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
+#include "src/model/admission/resource_amounts.h"
+#include "src/model/kinds/common.h"
 
 /* Follows SetDefaults_LimitRangeItem in Kubernetes: `default` falls back to `max`, and
  * `defaultRequest` falls back to `default`, then to `min`. */

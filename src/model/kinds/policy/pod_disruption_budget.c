@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/json_text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_pod_disruption_budget_spec(struct model_checker *checker, json_t *object,
                                             const struct model_path *path)

@@ -1,7 +1,7 @@
 /* scheduling.k8s.io/v1 PriorityClass: decides which pods may preempt others. */
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/decode/priority.h"
+#include "src/model/kinds/common.h"
 
 /* As in Kubernetes, value and preemptionPolicy are immutable, because existing pods rely on
  * them. */

@@ -4,9 +4,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/admission/quota.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 void model_check_scoped_resource_selector_requirement(struct model_checker *checker, json_t *object,
                                                       const struct model_path *path)

@@ -4,9 +4,9 @@
 
 #include "base/base64.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/units/timestamp.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/validation/formats.h"
 
 /* Returns true for a name such as "example.com/signer". */
 static bool is_signer_name(const char *name)

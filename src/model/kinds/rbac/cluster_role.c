@@ -1,6 +1,6 @@
 /* rbac.authorization.k8s.io/v1 ClusterRole: permissions that apply cluster-wide or in the namespace
  * of a RoleBinding. */
-#include "rbac.h"
+#include "src/model/kinds/rbac/rbac.h"
 
 static const struct model_column columns[] = {MODEL_RBAC_ROLE_COLUMNS};
 

@@ -1,5 +1,5 @@
 /* rbac.authorization.k8s.io/v1 ClusterRoleBinding: grants a role cluster-wide. */
-#include "rbac.h"
+#include "src/model/kinds/rbac/rbac.h"
 
 void model_check_cluster_role_binding(struct model_checker *checker, json_t *object,
                                       const struct model_path *path)

@@ -1,5 +1,5 @@
 /* Validates role rules and binding subjects, following pkg/apis/rbac in Kubernetes. */
-#include "rbac.h"
+#include "src/model/kinds/rbac/rbac.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_KINDS_RBAC_H
 #define SHOAL_MODEL_KINDS_RBAC_H
 
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 #define MODEL_RBAC_GROUP "rbac.authorization.k8s.io"
 

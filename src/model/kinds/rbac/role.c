@@ -1,5 +1,5 @@
 /* rbac.authorization.k8s.io/v1 Role: permissions within one namespace. */
-#include "rbac.h"
+#include "src/model/kinds/rbac/rbac.h"
 
 static const struct model_column columns[] = {MODEL_RBAC_ROLE_COLUMNS};
 

@@ -1,6 +1,6 @@
 /* core/v1 ServiceAccount: the identity that pods use with the API. */
 #include "base/pod_rules.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static void fill_secrets(const json_t *object, struct model_cell *cell)
 {

@@ -3,7 +3,7 @@
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 /* Checks the data size, and that no key is in both data and binaryData: keys become file names. */
 void model_check_config_map(struct model_checker *checker, json_t *object,

@@ -3,7 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_csi_driver_spec(struct model_checker *checker, json_t *object,
                                  const struct model_path *path)

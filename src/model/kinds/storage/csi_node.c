@@ -1,6 +1,6 @@
 /* storage.k8s.io/v1 CSINode: the CSI drivers that have registered on the node of the same name. */
 #include "base/json_foreach.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_csi_node_spec(struct model_checker *checker, json_t *object,
                                const struct model_path *path)

@@ -1,6 +1,6 @@
 /* storage.k8s.io/v1 CSIStorageCapacity: how much a StorageClass can still provision for some nodes.
  */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "kinds/common.h"
 #include "model/object/volume.h"
-#include "volumes/source.h"
+#include "src/model/kinds/common.h"
+#include "src/model/volumes/source.h"
 
 void model_check_csi_persistent_volume_source(struct model_checker *checker, json_t *object,
                                               const struct model_path *path)

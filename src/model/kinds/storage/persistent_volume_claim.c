@@ -1,8 +1,8 @@
 /* core/v1 PersistentVolumeClaim: storage that outlives the pods which use it. */
 #include "base/array.h"
-#include "kinds/common.h"
 #include "model/object/volume.h"
 #include "model/units/quantity.h"
+#include "src/model/kinds/common.h"
 
 static uint64_t size_of(const json_t *claim)
 {

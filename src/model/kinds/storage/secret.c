@@ -7,8 +7,8 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/schema/limits.h"
+#include "src/model/kinds/common.h"
 
 /* The keys that each Secret type requires, as in Kubernetes. */
 static const struct {

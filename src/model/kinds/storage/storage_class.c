@@ -2,7 +2,7 @@
  * (model/object/storage_class.h) and their default settings (model/object/volume_policy.h).
  * Unless the provisioner is a CSI driver, data is stored on a node's disk. */
 #include "model/object/storage_class.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 #define REASON_LOCAL_DISK                                                                          \
     "the provisioner is not a CSI driver, so volumes are directories on a node"

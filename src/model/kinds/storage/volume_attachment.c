@@ -1,5 +1,5 @@
 /* storage.k8s.io/v1 VolumeAttachment: asks a CSI driver's attacher to attach a volume to a node. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {

@@ -1,6 +1,6 @@
 /* storage.k8s.io/v1 VolumeAttributesClass: settings of a CSI volume that can change after it is
  * provisioned. Only the driver's sidecars read it. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {

@@ -1,7 +1,7 @@
 /* shoal.dev/v1 VolumeBinding: the node that has a PersistentVolumeClaim's data
  * (model/object/volume.h). It is created when the first pod that uses the PVC starts. One without a
  * node is a reservation. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Node", "string", false, NULL, "spec.nodeName"},

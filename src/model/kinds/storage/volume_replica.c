@@ -1,7 +1,7 @@
 /* shoal.dev/v1 VolumeReplication and VolumeReplica: where a volume's replicas belong, and how old
  * each one is (model/object/replication.h). Agents write them. */
 #include "base/array.h"
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column replication_columns[] = {
     {"Failover", "string", false, NULL, "spec.failover"},

@@ -1,7 +1,7 @@
 /* apps/v1 ControllerRevision: one revision of the pod template of a workload such as a DaemonSet. A
  * controller writes it so that clients of any node can list revisions and roll back. Other
  * controllers may store their own revisions, whose data Shoal never reads. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 void model_check_controller_revision(struct model_checker *checker, json_t *object,
                                      const struct model_path *path)

@@ -5,8 +5,8 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "decode/template.h"
-#include "kinds/common.h"
+#include "src/model/decode/template.h"
+#include "src/model/kinds/common.h"
 
 /* Tolerations that every DaemonSet gets, as in Kubernetes, so that monitoring and networking pods
  * keep running on unhealthy nodes. */

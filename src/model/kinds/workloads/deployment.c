@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "decode/template.h"
-#include "kinds/common.h"
 #include "model/object/revision.h"
+#include "src/model/decode/template.h"
+#include "src/model/kinds/common.h"
 
 /* ---- cross-field validation */
 

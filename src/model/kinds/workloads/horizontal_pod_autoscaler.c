@@ -6,13 +6,13 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "kinds/common.h"
-#include "kinds/removed_versions.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
 #include "model/schema/limits.h"
-#include "validation/formats.h"
+#include "src/model/kinds/common.h"
+#include "src/model/kinds/removed_versions.h"
+#include "src/model/validation/formats.h"
 
 #define NOT_SCALABLE "must be a scalable kind, such as Deployment in apps/v1"
 

@@ -5,9 +5,9 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/text.h"
-#include "kinds/common.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
+#include "src/model/kinds/common.h"
 
 /* The error for a forbidden Pod update. */
 #define POD_UPDATE_MESSAGE                                                                         \

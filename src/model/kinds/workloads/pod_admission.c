@@ -1,6 +1,6 @@
 /* shoal.dev/v1 PodAdmission: what admission webhooks and policies decided about one pod of a
  * workload (docs/adr/0114). Only the workload controllers write it. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Workload", "string", false, NULL, "spec.workload"},

@@ -1,5 +1,5 @@
 /* core/v1 PodTemplate: a pod template that is only stored. Nothing in Shoal runs it. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 #include "base/json_list.h"
 

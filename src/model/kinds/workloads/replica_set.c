@@ -5,8 +5,8 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "decode/template.h"
-#include "kinds/common.h"
+#include "src/model/decode/template.h"
+#include "src/model/kinds/common.h"
 
 #define CAUSE_MISMATCH MODEL_AT("template.metadata.labels", INVALID, "do not match spec.selector")
 

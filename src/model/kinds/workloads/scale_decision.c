@@ -1,6 +1,6 @@
 /* shoal.dev/v1 ScaleDecision: the replica count that an autoscaler chose, and why
  * (model/object/scale_decision.h). The autoscaler controller writes it. */
-#include "kinds/common.h"
+#include "src/model/kinds/common.h"
 
 static const struct model_column columns[] = {
     {"Replicas", "integer", false, NULL, "spec.replicas"},

@@ -5,10 +5,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "decode/template.h"
-#include "kinds/common.h"
-#include "pod/pvc_templates.h"
-#include "validation/formats.h"
+#include "src/model/decode/template.h"
+#include "src/model/kinds/common.h"
+#include "src/model/pod/pvc_templates.h"
+#include "src/model/validation/formats.h"
 
 #define LABEL_NAME  "statefulset.kubernetes.io/pod-name"
 #define LABEL_INDEX "apps.kubernetes.io/pod-index"

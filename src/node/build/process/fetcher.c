@@ -1,4 +1,4 @@
-#include "fetcher.h"
+#include "src/node/build/process/fetcher.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "sandbox.h"
+#include "src/node/build/process/sandbox.h"
 
 #include <errno.h>
 #include <grp.h>

@@ -1,4 +1,4 @@
-#include "config.h"
+#include "src/node/image/format/config.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -10,8 +10,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/reference.h"
-#include "json.h"
-#include "string_list.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/string_list.h"
 
 void config_fini(struct image_config *config)
 {

@@ -1,4 +1,4 @@
-#include "decompress.h"
+#include "src/node/image/format/decompress.h"
 
 #include <bzlib.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "os/file.h"
 #include "os/thread.h"
-#include "ring.h"
+#include "src/node/image/ring.h"
 #include "worker/worker.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)

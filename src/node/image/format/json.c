@@ -1,4 +1,4 @@
-#include "json.h"
+#include "src/node/image/format/json.h"
 
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "string_list.h"
+#include "src/node/image/string_list.h"
 
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
 {

@@ -1,12 +1,12 @@
-#include "manifest.h"
+#include "src/node/image/format/manifest.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "json.h"
-#include "string_list.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/string_list.h"
 
 static const char *const index_types[] = {
     "application/vnd.oci.image.index.v1+json",

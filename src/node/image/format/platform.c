@@ -1,10 +1,10 @@
-#include "platform.h"
+#include "src/node/image/format/platform.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "string_list.h"
+#include "src/node/image/string_list.h"
 
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture)
 {

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "manifest.h"
+#include "src/node/image/format/manifest.h"
 
 /* Returns true if the platform matches or is unspecified. */
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture);

@@ -1,4 +1,4 @@
-#include "tar_reader.h"
+#include "src/node/image/format/tar_reader.h"
 
 #include <errno.h>
 #include <locale.h>

@@ -11,7 +11,7 @@
 #include <archive_entry.h>
 
 #include "base/error.h"
-#include "decompress.h"
+#include "src/node/image/format/decompress.h"
 
 struct tar;
 

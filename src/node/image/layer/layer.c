@@ -1,4 +1,4 @@
-#include "layer.h"
+#include "src/node/image/layer/layer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "files.h"
 #include "image/digest.h"
-#include "layer_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/layer/layer_internal.h"
 
 /* Extra bytes allowed for tar headers, padding and long names. */
 #define OVERHEAD_BYTES ((uint64_t)1 << 20)

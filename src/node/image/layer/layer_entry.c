@@ -10,8 +10,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
-#include "layer_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/layer/layer_internal.h"
 
 #define WHITEOUT_PREFIX       ".wh."
 #define WHITEOUT_PREFIX_BYTES (sizeof(WHITEOUT_PREFIX) - 1)

@@ -10,11 +10,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "format/tar_reader.h"
 #include "image/store.h"
-#include "layer.h"
-#include "rootfs.h"
-#include "string_list.h"
+#include "src/node/image/format/tar_reader.h"
+#include "src/node/image/layer/layer.h"
+#include "src/node/image/layer/rootfs.h"
+#include "src/node/image/string_list.h"
 #include "worker/worker.h"
 
 /* A sanitized tar path with no leading slash and no ".", ".." or empty component. `text` is

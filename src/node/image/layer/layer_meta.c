@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "layer_internal.h"
+#include "src/node/image/layer/layer_internal.h"
 
 /* Highest valid UID or GID. chown(2) treats (uid_t)-1 as "unchanged". */
 #define ID_MAX ((la_int64_t)UINT32_MAX - 1)

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "files.h"
-#include "layer_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/layer/layer_internal.h"
 
 /* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
 #define RESTARTS_MAX 40

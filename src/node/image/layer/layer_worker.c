@@ -11,9 +11,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "image/digest.h"
-#include "layer_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/layer/layer_internal.h"
 
 /* Lets the processes take turns less often. */
 #define TAR_SOCKET_BYTES (1 << 20)

@@ -1,4 +1,4 @@
-#include "rootfs.h"
+#include "src/node/image/layer/rootfs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,8 +12,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "os/user_namespace.h"
+#include "src/node/image/files.h"
 
 /* Maximum links per path, as in the kernel (path_resolution(7)). */
 #define SYMLINKS_MAX 40

@@ -4,8 +4,8 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "image/image.h"
-#include "rootfs.h"
-#include "string_list.h"
+#include "src/node/image/layer/rootfs.h"
+#include "src/node/image/string_list.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define TEXT_BYTES_MAX 512

@@ -1,4 +1,4 @@
-#include "bundle_internal.h"
+#include "src/node/image/load/bundle_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,9 +7,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "image/digest.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/string_list.h"
 
 #define LINKS_MAX 8
 

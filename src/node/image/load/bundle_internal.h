@@ -2,7 +2,7 @@
 #ifndef SHOAL_IMAGE_LOAD_BUNDLE_INTERNAL_H
 #define SHOAL_IMAGE_LOAD_BUNDLE_INTERNAL_H
 
-#include "bundle.h"
+#include "src/node/image/load/bundle.h"
 #include "worker/worker.h"
 
 /* Reads the archive on its input. Its request is a `struct image_limits`. */

@@ -10,12 +10,12 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "bundle_internal.h"
-#include "files.h"
-#include "format/json.h"
 #include "image/digest.h"
 #include "os/file.h"
 #include "os/space.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/load/bundle_internal.h"
 
 #define DELTA_PIECE_BYTES ((size_t)64 << 10)
 

@@ -1,8 +1,8 @@
 /* The worker that decompresses and parses an image archive for bundle_reader.c. */
 #include <limits.h>
 
-#include "bundle_internal.h"
-#include "format/tar_reader.h"
+#include "src/node/image/format/tar_reader.h"
+#include "src/node/image/load/bundle_internal.h"
 
 static int send_contents(struct worker_channel *channel, struct tar *tar, struct error *error)
 {

@@ -10,12 +10,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "image/digest.h"
-#include "store/layer_check.h"
-#include "store/layer_fixup.h"
-#include "store/store_internal.h"
-#include "store/unpacked.h"
+#include "src/node/image/files.h"
+#include "src/node/image/store/layer_check.h"
+#include "src/node/image/store/layer_fixup.h"
+#include "src/node/image/store/store_internal.h"
+#include "src/node/image/store/unpacked.h"
 
 /* A distinct layer of the load. */
 struct commit_layer {

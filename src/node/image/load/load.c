@@ -5,12 +5,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/namespace.h"
 #include "os/file.h"
 #include "os/thread.h"
-#include "store/store_internal.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/store/store_internal.h"
+#include "src/node/image/string_list.h"
 
 void image_load_result_fini(struct image_load_result *result)
 {

@@ -1,4 +1,4 @@
-#include "plan.h"
+#include "src/node/image/load/plan.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,10 +7,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/config.h"
-#include "format/platform.h"
-#include "plan_internal.h"
-#include "string_list.h"
+#include "src/node/image/format/config.h"
+#include "src/node/image/format/platform.h"
+#include "src/node/image/load/plan_internal.h"
+#include "src/node/image/string_list.h"
 
 void plan_image_fini(struct plan_image *image)
 {

@@ -7,8 +7,8 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "bundle.h"
 #include "image/store.h"
+#include "src/node/image/load/bundle.h"
 
 struct plan_layer {
     char diff_id[IMAGE_DIGEST_BYTES_MAX];

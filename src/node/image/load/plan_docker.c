@@ -3,12 +3,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/decompress.h"
-#include "format/manifest.h"
 #include "image/digest.h"
 #include "os/file.h"
-#include "plan_internal.h"
-#include "string_list.h"
+#include "src/node/image/format/decompress.h"
+#include "src/node/image/format/manifest.h"
+#include "src/node/image/load/plan_internal.h"
+#include "src/node/image/string_list.h"
 
 /* Verifies files that are named after their digest: <hex>.json and blobs/sha256/<hex>. */
 static int check_name(const struct bundle_file *file, struct error *error)

@@ -3,7 +3,7 @@
 #ifndef SHOAL_IMAGE_LOAD_PLAN_INTERNAL_H
 #define SHOAL_IMAGE_LOAD_PLAN_INTERNAL_H
 
-#include "plan.h"
+#include "src/node/image/load/plan.h"
 
 /* Maximum manifests and indexes to visit. Indexes can share entries, so a small archive could
  * otherwise cause many visits. */

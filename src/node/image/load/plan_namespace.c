@@ -6,11 +6,11 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "bundle_internal.h"
-#include "files.h"
 #include "image/digest.h"
 #include "image/namespace.h"
-#include "plan.h"
+#include "src/node/image/files.h"
+#include "src/node/image/load/bundle_internal.h"
+#include "src/node/image/load/plan.h"
 
 /* Parses `file`, or `text` if `file` is NULL. */
 static json_t *read_object(const struct bundle *bundle, const struct bundle_file *file,

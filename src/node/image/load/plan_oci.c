@@ -4,10 +4,10 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/manifest.h"
-#include "format/platform.h"
-#include "plan_internal.h"
-#include "string_list.h"
+#include "src/node/image/format/manifest.h"
+#include "src/node/image/format/platform.h"
+#include "src/node/image/load/plan_internal.h"
+#include "src/node/image/string_list.h"
 
 /* Maximum nesting: index.json -> image index -> manifest, plus an index that a registry adds. */
 #define INDEX_DEPTH_MAX 4

@@ -1,4 +1,4 @@
-#include "compressor.h"
+#include "src/node/image/pack/compressor.h"
 
 #include <errno.h>
 #include <zstd.h>

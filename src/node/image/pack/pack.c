@@ -13,10 +13,10 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/tree.h"
-#include "compressor.h"
-#include "files.h"
-#include "layer/layer_internal.h"
-#include "store/store_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/layer/layer_internal.h"
+#include "src/node/image/pack/compressor.h"
+#include "src/node/image/store/store_internal.h"
 #include "tar/writer.h"
 
 /* Maximum directory depth, as in image_store_load_fd(). */

@@ -1,7 +1,7 @@
 /* Pulls an image: the manifest for this platform, the configuration, the layers, and finally the
  * index entry. Blobs and layers are published as soon as they are verified. If the pull fails, no
  * index entry refers to them and they are garbage collected. */
-#include "pull.h"
+#include "src/node/image/pull/pull.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,14 +14,14 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
-#include "format/config.h"
-#include "format/platform.h"
 #include "image/digest.h"
 #include "image/repair.h"
 #include "os/thread.h"
-#include "store/layer_fixup.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/config.h"
+#include "src/node/image/format/platform.h"
+#include "src/node/image/store/layer_fixup.h"
+#include "src/node/image/string_list.h"
 
 /* Concurrent layer downloads, as in Docker. */
 #define THREADS_MAX 3

@@ -3,9 +3,9 @@
 #ifndef SHOAL_IMAGE_PULL_H
 #define SHOAL_IMAGE_PULL_H
 
-#include "format/manifest.h"
 #include "image/source.h"
-#include "store/store_internal.h"
+#include "src/node/image/format/manifest.h"
+#include "src/node/image/store/store_internal.h"
 
 struct pull_layer {
     const struct descriptor *blob; /* Points into the manifest. */

@@ -13,12 +13,12 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/digest.h"
 #include "os/file.h"
 #include "os/thread.h"
-#include "pull.h"
-#include "store/unpacked.h"
+#include "src/node/image/files.h"
+#include "src/node/image/pull/pull.h"
+#include "src/node/image/store/unpacked.h"
 
 #define READ_BYTES ((size_t)128 << 10)
 

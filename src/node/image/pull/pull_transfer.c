@@ -1,6 +1,6 @@
 #include <time.h>
 
-#include "pull.h"
+#include "src/node/image/pull/pull.h"
 
 /* Maximum consecutive attempts without progress. The pause between attempts doubles each time. The
  * pauses total 15 s, long enough for a registry to restart. */

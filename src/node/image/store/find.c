@@ -9,12 +9,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
-#include "format/config.h"
 #include "image/digest.h"
 #include "image/sharing.h"
-#include "store_internal.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/config.h"
+#include "src/node/image/store/store_internal.h"
+#include "src/node/image/string_list.h"
 
 void image_free(struct image *image)
 {

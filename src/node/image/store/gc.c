@@ -13,12 +13,12 @@
 #include "base/compare.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/digest.h"
 #include "image/tree.h"
-#include "layer_check.h"
-#include "string_list.h"
-#include "tree_files.h"
+#include "src/node/image/files.h"
+#include "src/node/image/store/layer_check.h"
+#include "src/node/image/store/tree_files.h"
+#include "src/node/image/string_list.h"
 
 #define MEASURE_PARTIAL_MS_MAX 10000
 

@@ -1,4 +1,4 @@
-#include "hold.h"
+#include "src/node/image/store/hold.h"
 
 #include <string.h>
 #include <time.h>

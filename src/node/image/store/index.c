@@ -1,13 +1,13 @@
-#include "index.h"
+#include "src/node/image/store/index.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/json.h"
 #include "image/namespace.h"
-#include "string_list.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/string_list.h"
 
 struct index_object index_object_of(const char *digest, uint64_t size_bytes)
 {

@@ -1,4 +1,4 @@
-#include "layer_check.h"
+#include "src/node/image/store/layer_check.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -8,9 +8,9 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "dirtree/checksum.h"
-#include "files.h"
 #include "image/digest.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/string_list.h"
 
 #define SUMS_FILE             "sums"
 #define SMALL_LAYER_BYTES_MAX ((uint64_t)64 << 20)

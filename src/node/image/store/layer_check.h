@@ -3,7 +3,7 @@
 #define SHOAL_IMAGE_STORE_LAYER_CHECK_H
 
 #include "image/repair.h"
-#include "store_internal.h"
+#include "src/node/image/store/store_internal.h"
 
 /* Compares the layer with its checksums, and records those that it does not have yet. Returns false
  * only if it is known to be damaged. */

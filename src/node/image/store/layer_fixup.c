@@ -1,4 +1,4 @@
-#include "layer_fixup.h"
+#include "src/node/image/store/layer_fixup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,9 +8,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "image/digest.h"
-#include "unpacked.h"
+#include "src/node/image/files.h"
+#include "src/node/image/store/unpacked.h"
 
 #include "dirtree/dirtree.h"
 

@@ -5,7 +5,7 @@
 #ifndef SHOAL_IMAGE_STORE_LAYER_FIXUP_H
 #define SHOAL_IMAGE_STORE_LAYER_FIXUP_H
 
-#include "store_internal.h"
+#include "src/node/image/store/store_internal.h"
 
 /* Opens the blob of layer `index` (0 is the bottom) and sets its digest. Returns -1 on error. */
 typedef int fixup_open(void *context, size_t index, const char **ret_digest, struct error *error);

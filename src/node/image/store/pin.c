@@ -11,9 +11,9 @@
 #include "base/bisect.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
-#include "store_internal.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/store/store_internal.h"
+#include "src/node/image/string_list.h"
 
 #define PIN_NAME_BYTES_MAX 128
 #define PINS_MAX           65536

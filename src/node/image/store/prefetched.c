@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "store_internal.h"
+#include "src/node/image/store/store_internal.h"
 
 /* A blob or layer, and whether an image that was not prefetched needs it. */
 struct use {

@@ -15,9 +15,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
-#include "format/json.h"
-#include "layer_check.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/store/layer_check.h"
 
 #define RESERVE_FILE "reserve"
 /* Space to reserve in addition to the index size. It covers rounding up to whole blocks, and one

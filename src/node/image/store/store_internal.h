@@ -6,11 +6,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "hold.h"
 #include "image/store.h"
-#include "index.h"
-#include "layer/layer.h"
-#include "load/plan.h"
+#include "src/node/image/layer/layer.h"
+#include "src/node/image/load/plan.h"
+#include "src/node/image/store/hold.h"
+#include "src/node/image/store/index.h"
 
 #define PART_PREFIX      "part-" /* tmp/part-<download ID> is a partial blob. */
 #define LOST_PREFIX      "lost-" /* A damaged or unindexed layer, kept while any pod runs. */

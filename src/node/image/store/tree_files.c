@@ -1,4 +1,4 @@
-#include "tree_files.h"
+#include "src/node/image/store/tree_files.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -9,9 +9,9 @@
 
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/digest.h"
 #include "image/tree.h"
+#include "src/node/image/files.h"
 
 static void replace_char(char *text, char from, char to)
 {

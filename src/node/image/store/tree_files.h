@@ -3,7 +3,7 @@
 #ifndef SHOAL_IMAGE_STORE_TREE_FILES_H
 #define SHOAL_IMAGE_STORE_TREE_FILES_H
 
-#include "store_internal.h"
+#include "src/node/image/store/store_internal.h"
 
 /* The last digit of an ID. A checksum is a symbolic link, whose ID is otherwise that of its file.
  */

@@ -1,4 +1,4 @@
-#include "unpacked.h"
+#include "src/node/image/store/unpacked.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,12 +9,12 @@
 
 #include "base/text.h"
 #include "dirtree/attribute.h"
-#include "files.h"
-#include "format/json.h"
 #include "image/digest.h"
 #include "image/user_overlay.h"
-#include "layer/rootfs.h"
-#include "layer_check.h"
+#include "src/node/image/files.h"
+#include "src/node/image/format/json.h"
+#include "src/node/image/layer/rootfs.h"
+#include "src/node/image/store/layer_check.h"
 
 /* The file next to layer.json that stores `layer_directories.implied`. */
 #define IMPLIED_FILE      "implied"

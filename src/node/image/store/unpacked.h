@@ -3,7 +3,7 @@
 #ifndef SHOAL_IMAGE_STORE_UNPACKED_H
 #define SHOAL_IMAGE_STORE_UNPACKED_H
 
-#include "store_internal.h"
+#include "src/node/image/store/store_internal.h"
 
 /* A layer blob, with its digest and expected diff ID. */
 struct unpacked_source {

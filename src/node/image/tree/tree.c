@@ -11,11 +11,11 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/digest.h"
 #include "os/thread.h"
-#include "pull/pull.h"
-#include "tree_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/pull/pull.h"
+#include "src/node/image/tree/tree_internal.h"
 
 #define JOIN_MS 20
 

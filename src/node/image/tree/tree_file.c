@@ -11,9 +11,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "files.h"
 #include "image/digest.h"
-#include "tree_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/tree/tree_internal.h"
 
 #define HASHED_BYTES ((size_t)128 << 10)
 /* The digits of SHA-256 that are stored for a file with a tag. So many fit in an inode. */

@@ -10,12 +10,12 @@
 #include "base/architecture.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "files.h"
 #include "image/digest.h"
 #include "os/space.h"
-#include "pull/pull.h"
-#include "store/unpacked.h"
-#include "tree_internal.h"
+#include "src/node/image/files.h"
+#include "src/node/image/pull/pull.h"
+#include "src/node/image/store/unpacked.h"
+#include "src/node/image/tree/tree_internal.h"
 
 #define OCI "application/vnd.oci.image."
 

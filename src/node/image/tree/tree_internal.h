@@ -12,7 +12,7 @@
 #include <jansson.h>
 
 #include "image/tree.h"
-#include "store/tree_files.h"
+#include "src/node/image/store/tree_files.h"
 
 #define TREE_ENTRY_BYTES 128
 

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "image/digest.h"
-#include "tree_internal.h"
+#include "src/node/image/tree/tree_internal.h"
 
 #define TREE_PATH_BYTES_MAX 1024 /* S3's limit. */
 #define TREE_DEPTH_MAX      255

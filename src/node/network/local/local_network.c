@@ -24,8 +24,8 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "nft.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 #define LOCAL_PREFIX_BITS 24
 #define LOCAL_LINK_FORMAT "shoal-%s"

@@ -8,7 +8,7 @@
 #include <netlink/msg.h>
 
 #include "os/file.h"
-#include "podnet_internal.h"
+#include "src/node/network/podnet_internal.h"
 
 /* Returns false if the socket has only an IPv6 address. */
 static bool read_listener(struct nlmsghdr *header, struct port_owner *listener)

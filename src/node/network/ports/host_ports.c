@@ -11,9 +11,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "network/dns_port.h"
-#include "nft.h"
 #include "os/clock.h"
-#include "podnet_internal.h"
+#include "src/node/network/nft.h"
+#include "src/node/network/podnet_internal.h"
 
 /* How long the ingress proxy may take to close a port. */
 #define PROXY_CLOSING_MS 10000

@@ -5,8 +5,8 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "blobs/store.h"
-#include "format/json_scan.h"
+#include "src/node/repository/blobs/store.h"
+#include "src/node/repository/format/json_scan.h"
 
 /* An index file is closed at this size. The format asks for less than 8 MiB. */
 #define INDEX_FILE_BYTES ((size_t)4 << 20)

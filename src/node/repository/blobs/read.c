@@ -4,7 +4,7 @@
 
 #include "base/integer.h"
 #include "base/memory.h"
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 #define TREE_WINDOW_BYTES ((uint64_t)512 << 10)
 #define BATCH_BYTES       ((size_t)16 << 20)

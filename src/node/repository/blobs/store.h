@@ -3,8 +3,8 @@
 #ifndef SHOAL_REPOSITORY_STORE_H
 #define SHOAL_REPOSITORY_STORE_H
 
-#include "files.h"
-#include "format/pack.h"
+#include "src/node/repository/files.h"
+#include "src/node/repository/format/pack.h"
 
 /* Each takes 64 bytes of memory. */
 #define BLOBS_MAX ((size_t)1 << 23)

@@ -1,8 +1,8 @@
 /* Finds the blobs that snapshots need. */
 #include "base/memory.h"
-#include "blobs/store.h"
-#include "format/json_scan.h"
-#include "format/tree.h"
+#include "src/node/repository/blobs/store.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/tree.h"
 
 struct marker {
     struct blob_store *store;

@@ -1,7 +1,7 @@
 /* Collects new blobs in packs. The format requires separate packs for trees and data. */
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "blobs/store.h"
+#include "src/node/repository/blobs/store.h"
 
 #define PACK_BLOBS_MAX 10000 /* Keeps a pack's part of an index file below 2 MiB. */
 /* A backup saves the index after this much, so that its successor can reuse the data if it fails.

@@ -1,4 +1,4 @@
-#include "format/cipher.h"
+#include "src/node/repository/format/cipher.h"
 
 #include <limits.h>
 #include <openssl/evp.h>

@@ -1,4 +1,4 @@
-#include "format/codec.h"
+#include "src/node/repository/format/codec.h"
 
 #include <sodium.h>
 

@@ -4,8 +4,8 @@
 
 #include <zstd.h>
 
-#include "format/cipher.h"
-#include "format/id.h"
+#include "src/node/repository/format/cipher.h"
+#include "src/node/repository/format/id.h"
 
 /* The tree of a directory takes about 300 bytes per entry and 270 bytes per MiB of file data. */
 #define TREE_BYTES_MAX      ((size_t)256 << 20)

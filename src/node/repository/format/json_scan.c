@@ -1,4 +1,4 @@
-#include "format/json_scan.h"
+#include "src/node/repository/format/json_scan.h"
 
 #include <jansson.h>
 
@@ -8,7 +8,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "format/rfc3339.h"
+#include "src/node/repository/format/rfc3339.h"
 
 static bool is_space(uint8_t byte)
 {

@@ -8,7 +8,7 @@
 
 #include <time.h>
 
-#include "format/id.h"
+#include "src/node/repository/format/id.h"
 
 /* The position in an array or an object. */
 struct json_cursor {

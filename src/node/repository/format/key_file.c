@@ -1,11 +1,11 @@
-#include "format/key_file.h"
+#include "src/node/repository/format/key_file.h"
 
 #include <sodium.h>
 
 #include "base/bytes.h"
-#include "format/json_scan.h"
-#include "format/rfc3339.h"
 #include "os/clock.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/rfc3339.h"
 
 #define SALT_BYTES 64 /* restic accepts no other size. */
 /* Limits for key files, which are not authenticated: 256 MiB, and a few seconds. restic calibrates

@@ -4,7 +4,7 @@
 #define SHOAL_REPOSITORY_KEY_FILE_H
 
 #include "base/error.h"
-#include "format/cipher.h"
+#include "src/node/repository/format/cipher.h"
 
 int key_file_encode(const struct cipher_key *master, const char *password, struct buf *out,
                     struct error *error);

@@ -1,11 +1,11 @@
-#include "format/pack.h"
+#include "src/node/repository/format/pack.h"
 
 #include <endian.h>
 
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "format/json_scan.h"
+#include "src/node/repository/format/json_scan.h"
 
 #define TYPE_COMPRESSED 2 /* Added to the blob's type in the header. */
 

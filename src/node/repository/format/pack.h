@@ -3,7 +3,7 @@
 #ifndef SHOAL_REPOSITORY_PACK_H
 #define SHOAL_REPOSITORY_PACK_H
 
-#include "format/codec.h"
+#include "src/node/repository/format/codec.h"
 
 #define PACK_FOOTER_BYTES 4
 /* The size of a pack without blobs. */

@@ -1,4 +1,4 @@
-#include "format/rfc3339.h"
+#include "src/node/repository/format/rfc3339.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "format/tree.h"
+#include "src/node/repository/format/tree.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "format/json_scan.h"
-#include "format/rfc3339.h"
-#include "record.h"
+#include "src/node/dirtree/record.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/rfc3339.h"
 
 /* Modes are stored as values of Go's fs.FileMode. */
 static const struct file_type {

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/error.h"
-#include "format/codec.h"
+#include "src/node/repository/format/codec.h"
 
 struct tree_entry {
     char name[NAME_MAX + 1];

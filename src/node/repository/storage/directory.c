@@ -8,11 +8,11 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/space.h"
-#include "storage/backend.h"
+#include "src/node/dirtree/open.h"
+#include "src/node/repository/storage/backend.h"
 
 #define TEMPORARY_PREFIX ".shoal-incomplete-"
 /* A temporary file of this age was left by a crash. */

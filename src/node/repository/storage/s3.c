@@ -9,11 +9,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "format/cipher.h"
 #include "http/client.h"
 #include "repository/s3.h"
-#include "storage/backend.h"
-#include "storage/s3_worker.h"
+#include "src/node/repository/format/cipher.h"
+#include "src/node/repository/storage/backend.h"
+#include "src/node/repository/storage/s3_worker.h"
 
 /* With exponential backoff, the attempts span 4 to 8 s. That bridges a restart of the server. */
 #define ATTEMPTS_MAX       5

@@ -9,8 +9,8 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "format/id.h"
 #include "repository/s3.h"
+#include "src/node/repository/format/id.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define MD5_BYTES 16

@@ -1,4 +1,4 @@
-#include "storage/s3_worker.h"
+#include "src/node/repository/storage/s3_worker.h"
 
 #include "base/bytes.h"
 #include "base/text.h"

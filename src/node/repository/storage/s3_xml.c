@@ -7,9 +7,9 @@
 #include "base/bytes.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "format/json_scan.h"
-#include "format/rfc3339.h"
 #include "repository/s3.h"
+#include "src/node/repository/format/json_scan.h"
+#include "src/node/repository/format/rfc3339.h"
 
 #define KEY_BYTES_MAX 1024 /* S3's limit. */
 

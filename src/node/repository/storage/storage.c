@@ -4,7 +4,7 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
-#include "storage/backend.h"
+#include "src/node/repository/storage/backend.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 

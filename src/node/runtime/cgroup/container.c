@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "device_filter.h"
-#include "groups_internal.h"
-#include "limits.h"
+#include "src/node/runtime/cgroup/device_filter.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/cgroup/limits.h"
 
 static bool has_controller(const struct groups *groups, const char *controller)
 {

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "freezer.h"
-#include "groups_internal.h"
-#include "kill.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/freezer.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/cgroup/kill.h"
 
 const char *groups_any_mount(const struct groups *groups)
 {

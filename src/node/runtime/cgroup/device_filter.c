@@ -1,4 +1,4 @@
-#include "device_filter.h"
+#include "src/node/runtime/cgroup/device_filter.h"
 
 #include <errno.h>
 #include <fcntl.h>

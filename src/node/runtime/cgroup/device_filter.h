@@ -5,7 +5,7 @@
 #define SHOAL_RUNTIME_CGROUP_DEVICE_FILTER_H
 
 #include "base/error.h"
-#include "device_rules.h"
+#include "src/node/runtime/cgroup/device_rules.h"
 
 /* Limits the cgroup at `directory` and its descendants to the devices in `rules`. Fails with
  * ERROR_UNSUPPORTED (no kernel support), ERROR_DENIED or ERROR_IO. */

@@ -1,4 +1,4 @@
-#include "device_rules.h"
+#include "src/node/runtime/cgroup/device_rules.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include <sys/vfs.h>
 
 #include "base/text.h"
-#include "groups_internal.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
 
 /* Controllers in which pods get their own cgroups. For other controllers, pods stay in the shim's
  * cgroup. */

@@ -1,4 +1,4 @@
-#include "freezer.h"
+#include "src/node/runtime/cgroup/freezer.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include <sys/syscall.h>
 
 #include "base/text.h"
-#include "kill.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/kill.h"
 
 #define FILE_PATH_BYTES (GROUPS_PATH_BYTES + 32)
 

@@ -1,4 +1,4 @@
-#include "groups.h"
+#include "src/node/runtime/cgroup/groups.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,9 +13,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "groups_internal.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/common/fs.h"
 
 int groups_library_error(struct error *error, int code, const char *name)
 {

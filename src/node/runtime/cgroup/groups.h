@@ -13,9 +13,9 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "common/arena.h"
-#include "launch/launch.h"
 #include "runtime/pod.h"
+#include "src/node/runtime/common/arena.h"
+#include "src/node/runtime/launch/launch.h"
 
 #define GROUPS_HIERARCHIES_MAX 16
 #define GROUPS_NAME_BYTES_MAX  1024

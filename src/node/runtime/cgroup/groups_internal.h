@@ -2,8 +2,8 @@
 #ifndef SHOAL_RUNTIME_CGROUP_GROUPS_INTERNAL_H
 #define SHOAL_RUNTIME_CGROUP_GROUPS_INTERNAL_H
 
-#include "groups.h"
-#include "limits.h"
+#include "src/node/runtime/cgroup/groups.h"
+#include "src/node/runtime/cgroup/limits.h"
 
 /* Finds the mounted hierarchies. Fails with ERROR_UNSUPPORTED if there are none. */
 int groups_discover(struct groups *groups, struct error *error);

@@ -11,10 +11,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "groups_internal.h"
 #include "os/file.h"
-#include "policy/requests.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/policy/requests.h"
 
 #define POOLS_PATH "/sys/kernel/mm/hugepages"
 

@@ -1,4 +1,4 @@
-#include "kill.h"
+#include "src/node/runtime/cgroup/kill.h"
 
 #include <dirent.h>
 #include <signal.h>

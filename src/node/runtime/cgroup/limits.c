@@ -1,11 +1,11 @@
-#include "limits.h"
+#include "src/node/runtime/cgroup/limits.h"
 
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "device_rules.h"
+#include "src/node/runtime/cgroup/device_rules.h"
 
 #define PERIOD_US      100000 /* The kernel's default CPU period. */
 #define QUOTA_US_MIN   1000   /* The smallest CPU quota that the kernel accepts. */

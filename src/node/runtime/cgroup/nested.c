@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "common/fs.h"
-#include "groups_internal.h"
-#include "kill.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/cgroup/kill.h"
+#include "src/node/runtime/common/fs.h"
 
 /* A v2 cgroup with processes cannot pass controllers to its children, so they move to this leaf. */
 #define NESTED_LEAF    "init"

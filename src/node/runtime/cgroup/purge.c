@@ -9,8 +9,8 @@
 
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "groups_internal.h"
-#include "kill.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/cgroup/kill.h"
 
 #define POLL_MS 20
 /* How long killed processes may take to exit. Only a process that is stuck in the kernel takes

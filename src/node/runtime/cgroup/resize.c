@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "groups_internal.h"
-#include "metrics/memory_usage.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/metrics/memory_usage.h"
 
 /* The kernel would kill the container (v2), or fail after it has dropped its caches (v1). */
 static int check_memory_usage(const struct groups *groups, const char *pod_id, const char *leaf,

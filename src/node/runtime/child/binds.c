@@ -9,12 +9,12 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 
-#include "mount_tree.h"
 #include "os/file.h"
-#include "propagation.h"
 #include "runtime/root.h"
-#include "setup.h"
-#include "user_namespace.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/propagation.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/user_namespace.h"
 
 /* Opens the source of a bind mount in the current mount namespace. */
 static int open_source(const struct launch_bind *bind, struct step_failure *failure)

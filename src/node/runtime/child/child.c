@@ -1,4 +1,4 @@
-#include "child.h"
+#include "src/node/runtime/child/child.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,15 +13,15 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
-#include "hooks.h"
-#include "mount_tree.h"
 #include "os/file.h"
 #include "os/user_namespace.h"
-#include "propagation.h"
 #include "runtime/root.h"
-#include "setup.h"
+#include "src/node/runtime/child/hooks.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/propagation.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/user_namespace.h"
 #include "tar/writer.h"
-#include "user_namespace.h"
 
 static _Noreturn void exit_with_failure(int error_fd, const struct step_failure *failure)
 {

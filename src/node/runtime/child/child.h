@@ -6,8 +6,8 @@
 #ifndef SHOAL_RUNTIME_CHILD_H
 #define SHOAL_RUNTIME_CHILD_H
 
-#include "launch/launch.h"
-#include "step.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/launch/launch.h"
 
 struct child_fds {
     int error_fd;

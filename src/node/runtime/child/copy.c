@@ -6,7 +6,7 @@
 
 #include <sys/syscall.h>
 
-#include "setup.h"
+#include "src/node/runtime/child/setup.h"
 #include "tar/tarball.h"
 
 static void print_note(void *user, const char *text)

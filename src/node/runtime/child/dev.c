@@ -14,11 +14,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "mount_tree.h"
 #include "os/file.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
-#include "setup.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/setup.h"
 
 #define DEV_NODES_MAX 4096 /* Maximum host devices in a privileged container. */
 #define DEV_DEPTH_MAX 3

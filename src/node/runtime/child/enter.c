@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "setup.h"
+#include "src/node/runtime/child/setup.h"
 
 /* The child has one thread, so `tasks` moves all of it. Unlike `cgroup.procs`, that does not block
  * every fork on the host for an RCU grace period (since Linux 6.0). */

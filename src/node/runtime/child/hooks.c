@@ -1,4 +1,4 @@
-#include "hooks.h"
+#include "src/node/runtime/child/hooks.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,9 +18,9 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
-#include "policy/telling_line.h"
-#include "setup.h"
-#include "sys.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/sys.h"
+#include "src/node/runtime/policy/telling_line.h"
 
 /* For a hook without a timeout, which could otherwise keep its pod's devices forever. */
 #define HOOK_MS_DEFAULT   60000

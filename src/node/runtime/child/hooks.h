@@ -5,7 +5,7 @@
 #ifndef SHOAL_RUNTIME_CHILD_HOOKS_H
 #define SHOAL_RUNTIME_CHILD_HOOKS_H
 
-#include "child.h"
+#include "src/node/runtime/child/child.h"
 
 struct hook_caller {
     const struct launch_container *launch;

@@ -16,8 +16,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "runtime/root.h"
-#include "setup.h"
-#include "sys.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/sys.h"
 
 /* Open file limits, equal to systemd's defaults. A high soft limit breaks programs that use
  * select(2); programs that need more raise it themselves. */

@@ -7,10 +7,10 @@
 #include <sys/mount.h>
 
 #include "base/text.h"
-#include "mount_tree.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
-#include "setup.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/setup.h"
 
 #define KERNEL_FS_FLAGS (MS_NOSUID | MS_NODEV | MS_NOEXEC)
 

@@ -1,14 +1,14 @@
-#include "layers.h"
+#include "src/node/runtime/child/layers.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "mount_tree.h"
 #include "os/user_namespace.h"
 #include "runtime/root.h"
-#include "user_namespace.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/user_namespace.h"
 
 /* Returns an ID-mapped mount of the layer. */
 static int map_layer(int layer_fd, int users_fd, int place_fd)

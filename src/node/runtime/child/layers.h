@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "runtime/pod.h"
-#include "step.h"
+#include "src/node/runtime/child/step.h"
 
 struct layers {
     int fds[RUNTIME_LAYERS_MAX];

@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 
 #include "os/file.h"
-#include "policy/linker_cache.h"
 #include "runtime/root.h"
-#include "setup.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/policy/linker_cache.h"
 
 #define CACHE_PATH "/etc/ld.so.cache"
 

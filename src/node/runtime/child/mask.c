@@ -7,9 +7,9 @@
 #include <sys/sysmacros.h>
 
 #include "base/array.h"
-#include "mount_tree.h"
 #include "runtime/root.h"
-#include "setup.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/setup.h"
 
 /* The masked and read-only paths of Docker and the OCI runtimes (moby oci/defaults.go). */
 static const char *const masked[] = {

@@ -1,4 +1,4 @@
-#include "mount_tree.h"
+#include "src/node/runtime/child/mount_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -15,7 +15,7 @@
  * the time other processes can read it. */
 #include <stddef.h>
 
-#include "step.h"
+#include "src/node/runtime/child/step.h"
 
 #define SIGNAL_INT        2
 #define SIGNAL_TERM       15

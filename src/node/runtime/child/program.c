@@ -12,8 +12,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "setup.h"
-#include "sys.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/sys.h"
 
 #define PATH_DEFAULT "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define PATHS_MAX    256 /* Maximum number of $PATH entries to search. */

@@ -1,4 +1,4 @@
-#include "propagation.h"
+#include "src/node/runtime/child/propagation.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -10,9 +10,9 @@
 #include <sys/mount.h>
 
 #include "base/text.h"
-#include "mount_tree.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/runtime/child/mount_tree.h"
 
 /* Returns the mount ID used in /proc/self/mountinfo, or -1 if it is unknown. */
 static int mount_id(int fd)

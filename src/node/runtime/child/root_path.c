@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "os/file.h"
-#include "sys.h"
+#include "src/node/runtime/child/sys.h"
 
 #define LINKS_MAX                                                                                  \
     40 /* Maximum symbolic links to follow, as in the kernel (path_resolution(7)).                 \

@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 
 #include "base/buf.h"
-#include "layers.h"
-#include "mount_tree.h"
 #include "runtime/root.h"
-#include "setup.h"
-#include "sys.h"
+#include "src/node/runtime/child/layers.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/sys.h"
 
 /* Appends the lowerdir option. Only this process sees the layer mounts. */
 static int append_layers(const struct launch_container *launch, int users_fd, struct buf *options,

@@ -16,11 +16,11 @@
 #include <sys/socket.h>
 
 #include "base/text.h"
-#include "child.h"
 #include "os/file.h"
-#include "setup.h"
-#include "sys.h"
-#include "user_namespace.h"
+#include "src/node/runtime/child/child.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/sys.h"
+#include "src/node/runtime/child/user_namespace.h"
 
 #define NOBODY 65534
 

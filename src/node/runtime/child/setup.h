@@ -2,10 +2,10 @@
 #ifndef SHOAL_RUNTIME_CHILD_SETUP_H
 #define SHOAL_RUNTIME_CHILD_SETUP_H
 
-#include "child.h"
-#include "launch/launch.h"
-#include "policy/passwd.h"
-#include "step.h"
+#include "src/node/runtime/child/child.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/policy/passwd.h"
 
 /* child/enter.c */
 int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *failure);

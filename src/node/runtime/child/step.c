@@ -1,4 +1,4 @@
-#include "step.h"
+#include "src/node/runtime/child/step.h"
 
 #include <stdarg.h>
 #include <stddef.h>

@@ -6,8 +6,8 @@
 
 #include <sys/ioctl.h>
 
-#include "common/unix_socket.h"
-#include "setup.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/common/unix_socket.h"
 
 static int take(const int fds[static 3])
 {

@@ -1,4 +1,4 @@
-#include "user_namespace.h"
+#include "src/node/runtime/child/user_namespace.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
-#include "sys.h"
+#include "src/node/runtime/child/sys.h"
 
 /* Runs in a child that keeps the new namespace alive until the parent has opened it. Writes its
  * host PID to `out_fd`. */

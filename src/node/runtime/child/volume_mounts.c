@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "setup.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define REMOTE_MS_MAX 30000 /* For mounting all of a pod's remote volumes. */
 

@@ -1,4 +1,4 @@
-#include "codec.h"
+#include "src/node/runtime/common/codec.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "deadline.h"
+#include "src/node/runtime/common/deadline.h"
 
 #include "base/assert.h"
 

@@ -1,4 +1,4 @@
-#include "fs.h"
+#include "src/node/runtime/common/fs.h"
 
 #include <errno.h>
 #include <fcntl.h>

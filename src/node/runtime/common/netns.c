@@ -1,4 +1,4 @@
-#include "netns.h"
+#include "src/node/runtime/common/netns.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "socket_dump.h"
+#include "src/node/runtime/common/socket_dump.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -8,8 +8,8 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 
-#include "netns.h"
 #include "os/file.h"
+#include "src/node/runtime/common/netns.h"
 
 #define DIAG_PART_BYTES 32768
 

@@ -1,4 +1,4 @@
-#include "unix_socket.h"
+#include "src/node/runtime/common/unix_socket.h"
 
 #include <stdio.h>
 #include <string.h>

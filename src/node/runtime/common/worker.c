@@ -1,4 +1,4 @@
-#include "worker.h"
+#include "src/node/runtime/common/worker.h"
 
 #include "base/assert.h"
 

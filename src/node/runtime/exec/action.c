@@ -2,16 +2,16 @@
 
 #include <sys/wait.h>
 
-#include "action_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
-#include "policy/telling_line.h"
 #include "runtime/listening.h"
-#include "shim/protocol.h"
+#include "src/node/runtime/exec/action_internal.h"
+#include "src/node/runtime/policy/telling_line.h"
+#include "src/node/runtime/shim/protocol.h"
 
 static struct runtime *runtime_of(const struct action_run *run)
 {

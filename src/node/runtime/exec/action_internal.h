@@ -2,9 +2,9 @@
 #ifndef SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 #define SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 
-#include "launch/launch.h"
 #include "runtime/exec.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define ACTION_OUTPUT_BYTES_MAX 1024 /* How much of the end of an exec's output is kept. */
 

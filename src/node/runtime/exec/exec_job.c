@@ -1,8 +1,8 @@
 /* The worker job that builds an exec's launch spec, including its seccomp filter and cgroup. */
-#include "action_internal.h"
 #include "base/memory.h"
-#include "codecs.h"
-#include "launch/launch_build.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/exec/action_internal.h"
+#include "src/node/runtime/launch/launch_build.h"
 
 struct exec_job {
     struct worker_job job;

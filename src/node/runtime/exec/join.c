@@ -4,12 +4,12 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "cgroup/groups_internal.h"
-#include "child/setup.h"
-#include "child/user_namespace.h"
-#include "common/netns.h"
-#include "pause_image.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/child/setup.h"
+#include "src/node/runtime/child/user_namespace.h"
+#include "src/node/runtime/common/netns.h"
+#include "src/node/runtime/pause_image.h"
+#include "src/node/runtime/runtime_internal.h"
 
 static const char *path_of(const struct managed_pod *pod, const char *rest, struct arena *arena)
 {

@@ -8,8 +8,8 @@
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 
-#include "common/socket_dump.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/common/socket_dump.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define DESCRIBED_PORTS_MAX 3 /* The text must fit in a container's status message. */
 

@@ -10,18 +10,18 @@
 
 #include <netinet/in.h>
 
-#include "action_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "common/ip.h"
-#include "common/netns.h"
 #include "grpc/health.h"
 #include "http1/request.h"
-#include "lifecycle/open_requests.h"
 #include "os/sockaddr.h"
-#include "probe_worker.h"
+#include "src/node/runtime/common/ip.h"
+#include "src/node/runtime/common/netns.h"
+#include "src/node/runtime/exec/action_internal.h"
+#include "src/node/runtime/exec/probe_worker.h"
+#include "src/node/runtime/lifecycle/open_requests.h"
 #include "tcp/query.h"
 
 /* Maximum request size. The path and headers come from the pod spec. */

@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "common/netns.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/common/netns.h"
+#include "src/node/runtime/runtime_internal.h"
 #include "tcp/stream.h"
 
 #define READ_BYTES ((size_t)32 << 10)

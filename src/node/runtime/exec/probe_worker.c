@@ -1,4 +1,4 @@
-#include "probe_worker.h"
+#include "src/node/runtime/exec/probe_worker.h"
 
 #include <stdio.h>
 #include <string.h>

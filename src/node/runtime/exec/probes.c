@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define PERIOD_MS_DEFAULT  10000
 #define TIMEOUT_MS_DEFAULT 1000

@@ -7,14 +7,14 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "action_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
-#include "common/unix_socket.h"
 #include "os/file.h"
 #include "runtime/exec.h"
+#include "src/node/runtime/common/unix_socket.h"
+#include "src/node/runtime/exec/action_internal.h"
 
 #define READ_BYTES ((size_t)32 << 10)
 /* After the process exits, its pipes are drained until they are idle for this long. A child process

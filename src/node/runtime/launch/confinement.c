@@ -1,4 +1,4 @@
-#include "confinement.h"
+#include "src/node/runtime/launch/confinement.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
-#include "shim/protocol.h"
+#include "src/node/runtime/shim/protocol.h"
 
 #define APP_ARMOR_ENABLED  "/sys/module/apparmor/parameters/enabled"
 #define APP_ARMOR_PROFILES "/sys/kernel/security/apparmor/profiles"

@@ -1,4 +1,4 @@
-#include "host_devices.h"
+#include "src/node/runtime/launch/host_devices.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,9 +14,9 @@
 #include <sys/sysmacros.h>
 
 #include "base/text.h"
-#include "common/arena.h"
 #include "os/file.h"
 #include "pool/child.h"
+#include "src/node/runtime/common/arena.h"
 
 #define DEVICE_WAIT_MS   2000
 #define DEVICE_DEPTH_MAX 3 /* /dev/bus/usb/001/002 is two levels below /dev/bus/usb. */

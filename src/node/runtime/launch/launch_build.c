@@ -1,13 +1,13 @@
-#include "launch_build.h"
+#include "src/node/runtime/launch/launch_build.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
-#include "common/ip.h"
-#include "policy/requests.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/common/ip.h"
+#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define HOSTNAME_CHARS_MAX 63
 

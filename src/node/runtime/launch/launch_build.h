@@ -3,10 +3,10 @@
 #ifndef SHOAL_RUNTIME_LAUNCH_BUILD_H
 #define SHOAL_RUNTIME_LAUNCH_BUILD_H
 
-#include "launch.h"
-#include "runtime_internal.h"
-#include "seccomp/filter.h"
-#include "shim/protocol.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/seccomp/filter.h"
+#include "src/node/runtime/shim/protocol.h"
 
 void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
                       struct launch_pod *ret_launch);

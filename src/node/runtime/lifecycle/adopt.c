@@ -7,12 +7,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "codecs.h"
 #include "os/clock.h"
-#include "pod/pod_store.h"
 #include "runtime/reboot.h"
-#include "runtime_internal.h"
-#include "shim_client/connect.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/shim_client/connect.h"
 
 #define LINK_RETRY_MS 1000
 

@@ -4,13 +4,13 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "logs/log_files.h"
-#include "logs/log_history.h"
 #include "os/file.h"
-#include "pod/pod_store.h"
-#include "runtime_internal.h"
-#include "storage/bundle.h"
-#include "storage/volumes.h"
+#include "src/node/runtime/logs/log_files.h"
+#include "src/node/runtime/logs/log_history.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/storage/bundle.h"
+#include "src/node/runtime/storage/volumes.h"
 
 struct finish_job {
     struct worker_job job;

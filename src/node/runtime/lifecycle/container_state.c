@@ -9,9 +9,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "policy/pod_phase.h"
-#include "runtime_internal.h"
-#include "storage/host_paths.h"
+#include "src/node/runtime/policy/pod_phase.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/storage/host_paths.h"
 
 #define CALLER_POLL_MS 200
 

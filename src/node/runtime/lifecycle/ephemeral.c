@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "codecs.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/runtime_internal.h"
 
 static size_t count_ephemeral(const struct managed_pod *pod)
 {

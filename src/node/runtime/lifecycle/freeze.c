@@ -6,10 +6,10 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "cgroup/freezer.h"
-#include "cgroup/kill.h"
 #include "os/clock.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/cgroup/freezer.h"
+#include "src/node/runtime/cgroup/kill.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define POLL_US 500
 

@@ -1,6 +1,6 @@
 #include "runtime/health.h"
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 static void on_pong(void *user, const struct shim_message *reply, const struct error *error)
 {

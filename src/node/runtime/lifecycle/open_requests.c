@@ -1,4 +1,4 @@
-#include "lifecycle/open_requests.h"
+#include "src/node/runtime/lifecycle/open_requests.h"
 
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -13,11 +13,11 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/socket_dump.h"
 #include "os/file.h"
-#include "policy/connection_use.h"
 #include "runtime/traffic.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/common/socket_dump.h"
+#include "src/node/runtime/policy/connection_use.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* A whole connection takes at least this many, and an ARP reply or a keepalive fewer. */
 #define REQUEST_PACKETS_MIN 3

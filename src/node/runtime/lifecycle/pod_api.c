@@ -3,9 +3,9 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "lifecycle/retired.h"
 #include "os/clock.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/runtime_internal.h"
 
 int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, struct error *error)
 {

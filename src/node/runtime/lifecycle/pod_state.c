@@ -6,12 +6,12 @@
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "codecs.h"
-#include "lifecycle/open_requests.h"
 #include "os/clock.h"
-#include "pod/pod_store.h"
-#include "runtime_internal.h"
-#include "storage/host_paths.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/lifecycle/open_requests.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/storage/host_paths.h"
 
 /* Grace period of an evicted pod. Short, as in the kubelet, because the pod keeps filling the disk
  * or the memory until it stops. */

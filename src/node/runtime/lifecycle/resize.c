@@ -6,7 +6,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define RESIZE_RETRY_MS 5000
 

@@ -1,4 +1,4 @@
-#include "retired.h"
+#include "src/node/runtime/lifecycle/retired.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #ifndef SHOAL_RUNTIME_LIFECYCLE_RETIRED_H
 #define SHOAL_RUNTIME_LIFECYCLE_RETIRED_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Lists the markers. Reads no pod. */
 void retired_open(struct runtime *runtime);

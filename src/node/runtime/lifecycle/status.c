@@ -2,9 +2,9 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "lifecycle/retired.h"
-#include "policy/pod_phase.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/policy/pod_phase.h"
+#include "src/node/runtime/runtime_internal.h"
 
 void managed_pod_mark_dirty(struct managed_pod *pod)
 {

@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lifecycle/open_requests.h"
 #include "os/file.h"
-#include "runtime_internal.h"
-#include "storage/remote_abort.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/lifecycle/open_requests.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/storage/remote_abort.h"
+#include "src/node/runtime/volumes/driver.h"
 
 /* As with the kubelet, a container gets this long to exit even if preStop used up its grace period.
  */

@@ -9,11 +9,11 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "child/mount_tree.h"
-#include "child/user_namespace.h"
 #include "os/file.h"
-#include "policy/id_ranges.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/child/mount_tree.h"
+#include "src/node/runtime/child/user_namespace.h"
+#include "src/node/runtime/policy/id_ranges.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* The first kernel that supports ID-mapped overlayfs layers. */
 #define KERNEL_MAJOR_MIN   5

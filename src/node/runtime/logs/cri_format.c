@@ -1,4 +1,4 @@
-#include "cri_format.h"
+#include "src/node/runtime/logs/cri_format.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "log_archive.h"
+#include "src/node/runtime/logs/log_archive.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,12 +15,12 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "cri_format.h"
 #include "dirtree/dirtree.h"
-#include "log_layout.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/logs/cri_format.h"
+#include "src/node/runtime/logs/log_layout.h"
 
 /* A container's name has no dot, so these names cannot collide with its directory. */
 #define DESCRIPTION_NAME      "pod.json"

@@ -8,7 +8,7 @@
 #include <bsd/sys/queue.h>
 
 #include "base/log_source.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* The directory that holds an archive. LOG_ROOT_ANY is only for selecting archives. */
 enum log_root { LOG_ROOT_LOG_DIR, LOG_ROOT_DATA_DIR, LOG_ROOT_ANY };

@@ -1,4 +1,4 @@
-#include "log_files.h"
+#include "src/node/runtime/logs/log_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "common/fs.h"
-#include "cri_format.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/logs/cri_format.h"
 
 #define TRIES_MAX   8
 #define BLOCK_BYTES 32768

@@ -1,13 +1,13 @@
-#include "log_history.h"
+#include "src/node/runtime/logs/log_history.h"
 
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "lifecycle/retired.h"
 #include "os/clock.h"
 #include "os/space.h"
 #include "runtime/log.h"
+#include "src/node/runtime/lifecycle/retired.h"
 
 /* An archive has at least two directories and two files. */
 #define ARCHIVE_FILES_MIN 4

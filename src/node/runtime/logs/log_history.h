@@ -2,8 +2,8 @@
 #ifndef SHOAL_RUNTIME_LOGS_LOG_HISTORY_H
 #define SHOAL_RUNTIME_LOGS_LOG_HISTORY_H
 
-#include "log_archive.h"
-#include "policy/evict.h"
+#include "src/node/runtime/logs/log_archive.h"
+#include "src/node/runtime/policy/evict.h"
 
 /* Limits the memory of the index, which is typically 500 bytes per archive. */
 #define LOG_ARCHIVES_MAX 4096

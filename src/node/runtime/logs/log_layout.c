@@ -1,4 +1,4 @@
-#include "log_layout.h"
+#include "src/node/runtime/logs/log_layout.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 
 #include "base/status/container_id.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "os/space.h"
+#include "src/node/runtime/common/fs.h"
 
 /* With the longest namespace and container names, this still fits a file name. */
 #define POD_NAME_CHARS_MIN 32

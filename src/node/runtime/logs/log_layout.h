@@ -9,7 +9,7 @@
 #ifndef SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
 #define SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Creates the pod's log directory, unless it exists. Falls back to the data directory if LOG_DIR is
  * unusable or full. */

@@ -12,11 +12,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cri_format.h"
-#include "log_files.h"
-#include "log_history.h"
 #include "os/file.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/logs/cri_format.h"
+#include "src/node/runtime/logs/log_files.h"
+#include "src/node/runtime/logs/log_history.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define READ_BYTES ((size_t)32 << 10)
 

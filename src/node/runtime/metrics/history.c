@@ -1,4 +1,4 @@
-#include "history.h"
+#include "src/node/runtime/metrics/history.h"
 
 #include "base/assert.h"
 #include "base/integer.h"

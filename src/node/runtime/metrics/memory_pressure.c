@@ -5,10 +5,10 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "memory_usage.h"
 #include "os/clock.h"
-#include "policy/evict.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/metrics/memory_usage.h"
+#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Returns the lowest of what the kubelet calls memory.available and allocatableMemory.available. */
 static uint64_t read_available_bytes(const struct runtime *runtime)

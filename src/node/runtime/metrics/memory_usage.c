@@ -1,4 +1,4 @@
-#include "memory_usage.h"
+#include "src/node/runtime/metrics/memory_usage.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "meter.h"
+#include "src/node/runtime/metrics/meter.h"
 
 #include "base/assert.h"
 #include "base/integer.h"

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "memory_usage.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/metrics/memory_usage.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Reads a file in the container's cgroup. Returns false if it is missing. */
 static bool read_counter(const struct managed_container *container, const char *controller,

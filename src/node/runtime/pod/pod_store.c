@@ -1,4 +1,4 @@
-#include "pod_store.h"
+#include "src/node/runtime/pod/pod_store.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -17,11 +17,11 @@
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "codecs.h"
-#include "common/fs.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "runtime/pod.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/common/fs.h"
 
 #define MAGIC          "shoalpod"
 #define MAGIC_BYTES    8

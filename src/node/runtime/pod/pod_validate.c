@@ -5,9 +5,9 @@
 
 #include "base/pod_rules.h"
 #include "base/text.h"
-#include "policy/capabilities.h"
 #include "runtime/pod.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/policy/capabilities.h"
+#include "src/node/runtime/volumes/driver.h"
 
 static bool is_hex_id(const char *text)
 {

@@ -1,4 +1,4 @@
-#include "backoff.h"
+#include "src/node/runtime/policy/backoff.h"
 
 #include "base/backoff.h"
 

@@ -1,4 +1,4 @@
-#include "capabilities.h"
+#include "src/node/runtime/policy/capabilities.h"
 
 #include <stdbool.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "policy/connection_use.h"
+#include "src/node/runtime/policy/connection_use.h"
 
 #include <stddef.h>
 

@@ -1,4 +1,4 @@
-#include "evict.h"
+#include "src/node/runtime/policy/evict.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "id_ranges.h"
+#include "src/node/runtime/policy/id_ranges.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The format is that of glibc's sysdeps/generic/dl-cache.h, in the host's byte order. */
-#include "linker_cache.h"
+#include "src/node/runtime/policy/linker_cache.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "passwd.h"
+#include "src/node/runtime/policy/passwd.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "pod_phase.h"
+#include "src/node/runtime/policy/pod_phase.h"
 
 #include <signal.h>
 #include <stdio.h>

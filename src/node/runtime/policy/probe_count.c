@@ -1,4 +1,4 @@
-#include "probe_count.h"
+#include "src/node/runtime/policy/probe_count.h"
 
 #include "base/minmax.h"
 

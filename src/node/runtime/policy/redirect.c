@@ -1,4 +1,4 @@
-#include "redirect.h"
+#include "src/node/runtime/policy/redirect.h"
 
 #include <string.h>
 #include <strings.h>

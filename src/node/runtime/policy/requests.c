@@ -1,4 +1,4 @@
-#include "requests.h"
+#include "src/node/runtime/policy/requests.h"
 
 /* Returns the most that the containers which run at the same time request together. */
 static uint64_t peak_request(const struct runtime_pod *pod, uint64_t page_bytes,

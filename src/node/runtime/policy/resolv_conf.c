@@ -1,4 +1,4 @@
-#include "resolv_conf.h"
+#include "src/node/runtime/policy/resolv_conf.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>

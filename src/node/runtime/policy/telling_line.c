@@ -1,4 +1,4 @@
-#include "telling_line.h"
+#include "src/node/runtime/policy/telling_line.h"
 
 #include <string.h>
 #include <strings.h>

@@ -1,11 +1,11 @@
-#include "bpf_export.h"
+#include "src/node/runtime/seccomp/bpf_export.h"
 
 #include <errno.h>
 #include <unistd.h>
 
 #include <sys/mman.h>
 
-#include "default_profile.h"
+#include "src/node/runtime/seccomp/default_profile.h"
 
 /* Goes through a memfd, because libseccomp exports only to a file descriptor. */
 int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct error *error)

@@ -1,7 +1,7 @@
 /* Caches compiled default profiles by capability set, which saves 10 ms per container start. */
 #include "base/memory.h"
-#include "default_profile.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/seccomp/default_profile.h"
 
 #define CACHE_ENTRIES 16
 

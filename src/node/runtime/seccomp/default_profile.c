@@ -1,4 +1,4 @@
-#include "default_profile.h"
+#include "src/node/runtime/seccomp/default_profile.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -15,8 +15,8 @@
 
 #include "base/array.h"
 #include "base/assert.h"
-#include "bpf_export.h"
-#include "syscalls.h"
+#include "src/node/runtime/seccomp/bpf_export.h"
+#include "src/node/runtime/seccomp/syscalls.h"
 
 #define BIT(n) (UINT64_C(1) << (n))
 

@@ -1,4 +1,4 @@
-#include "filter.h"
+#include "src/node/runtime/seccomp/filter.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "default_profile.h"
-#include "localhost_profile.h"
 #include "os/file.h"
-#include "policy/capabilities.h"
 #include "runtime/root.h"
+#include "src/node/runtime/policy/capabilities.h"
+#include "src/node/runtime/seccomp/default_profile.h"
+#include "src/node/runtime/seccomp/localhost_profile.h"
 
 /* Name of the file that stores a container's compiled profile, next to its writable layer. Later
  * execs use it, because the profile's source may have changed. */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_RUNTIME_SECCOMP_FILTER_H
 #define SHOAL_RUNTIME_SECCOMP_FILTER_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 enum filter_use {
     FILTER_START, /* For a container start: reload any Localhost profile. */

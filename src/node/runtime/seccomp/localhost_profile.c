@@ -1,4 +1,4 @@
-#include "localhost_profile.h"
+#include "src/node/runtime/seccomp/localhost_profile.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
-#include "bpf_export.h"
+#include "src/node/runtime/seccomp/bpf_export.h"
 
 #define ARGUMENTS_COUNT 6 /* Arguments per system call. */
 

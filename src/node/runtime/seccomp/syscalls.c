@@ -1,4 +1,4 @@
-#include "syscalls.h"
+#include "src/node/runtime/seccomp/syscalls.h"
 
 #include <sys/capability.h>
 

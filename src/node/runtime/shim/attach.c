@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "common/unix_socket.h"
 #include "os/file.h"
-#include "protocol.h"
-#include "shim_internal.h"
+#include "src/node/runtime/common/unix_socket.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 /* A client that reads nothing for this long is detached. Detecting a dead connection could take
  * much longer. */

@@ -17,11 +17,11 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "pause_image.h"
-#include "protocol.h"
 #include "runtime/shim.h"
-#include "shim_args.h"
-#include "shim_internal.h"
+#include "src/node/runtime/pause_image.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_args.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 uint64_t shim_boot_ms(void)
 {

@@ -15,14 +15,14 @@
 
 #include "base/backoff.h"
 #include "base/text.h"
-#include "child/step.h"
-#include "child/sys.h"
-#include "codecs.h"
-#include "common/unix_socket.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
-#include "protocol.h"
-#include "shim_internal.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/child/sys.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/common/unix_socket.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 #define DNS_PORT 53
 #define BACKLOG  4096

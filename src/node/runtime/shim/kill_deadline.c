@@ -2,7 +2,7 @@
  * on time even if the agent hangs or dies. */
 #include <signal.h>
 
-#include "shim_internal.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 void limit_pod(struct shim *shim, struct pod *pod, uint64_t until_ms)
 {

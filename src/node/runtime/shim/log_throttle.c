@@ -2,7 +2,7 @@
  * a container that exceeds its rate. The container then blocks on its full pipe, and no output is
  * lost. The limit applies to bytes written to disk, because a 1-byte line becomes a 45-byte
  * record. */
-#include "shim_internal.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 /* Sustained rate per container: ample for logs, yet cheap in CPU and disk. */
 #define BYTES_PER_MS ((uint64_t)8 << 10)

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "shim_internal.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 /* Fits the log records made from one full pipe. All loggers share the buffer, since there is only
  * one thread. */

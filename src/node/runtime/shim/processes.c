@@ -10,11 +10,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cgroup/kill.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "protocol.h"
-#include "shim_internal.h"
+#include "src/node/runtime/cgroup/kill.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 /* Maximum reads from a pipe after its process exits. Another process may hold the pipe open and
  * keep writing. */

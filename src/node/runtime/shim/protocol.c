@@ -1,11 +1,11 @@
-#include "protocol.h"
+#include "src/node/runtime/shim/protocol.h"
 
 #include <string.h>
 
 #include <arpa/inet.h>
 
 #include "base/assert.h"
-#include "codecs.h"
+#include "src/node/runtime/codecs.h"
 
 void shim_frame_encode(const struct shim_message *message, struct buf *ret_frame)
 {

@@ -8,8 +8,8 @@
 #include <sys/socket.h>
 
 #include "os/file.h"
-#include "protocol.h"
-#include "shim_internal.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 

@@ -16,10 +16,10 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "child/step.h"
-#include "logs/cri_format.h"
-#include "protocol.h"
 #include "runtime/pod.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/logs/cri_format.h"
+#include "src/node/runtime/shim/protocol.h"
 
 #define SHIM_EXECS_MAX 1024
 

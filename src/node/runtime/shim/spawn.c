@@ -10,14 +10,14 @@
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "child/child.h"
-#include "child/hooks.h"
-#include "child/sys.h"
-#include "launch/launch.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "shim_internal.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/child/child.h"
+#include "src/node/runtime/child/hooks.h"
+#include "src/node/runtime/child/sys.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/shim/shim_internal.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
 /* Namespaces created first for a pod with a user namespace. child/sandbox.c creates the rest, so

@@ -10,10 +10,10 @@
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
-#include "child/child.h"
-#include "codecs.h"
-#include "protocol.h"
-#include "shim_internal.h"
+#include "src/node/runtime/child/child.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 

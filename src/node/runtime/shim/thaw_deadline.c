@@ -1,8 +1,8 @@
 /* Freezes pods (SHIM_FREEZE) and thaws them at the deadline. The agent normally thaws them earlier
  * by itself, but it may hang or die. */
 #include "base/memory.h"
-#include "cgroup/freezer.h"
-#include "shim_internal.h"
+#include "src/node/runtime/cgroup/freezer.h"
+#include "src/node/runtime/shim/shim_internal.h"
 
 int shim_freeze_pod(struct shim *shim, struct pod *pod, const char *cgroup, uint64_t thaw_ms)
 {

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "child/step.h"
-#include "codecs.h"
-#include "launch/launch_build.h"
 #include "os/clock.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/launch/launch_build.h"
+#include "src/node/runtime/runtime_internal.h"
 
 struct managed_container *managed_pod_find_container(struct managed_pod *pod, const char *name)
 {

@@ -1,4 +1,4 @@
-#include "client.h"
+#include "src/node/runtime/shim_client/client.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "child/step.h"
+#include "src/node/runtime/child/step.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 

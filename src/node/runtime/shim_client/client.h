@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "shim/protocol.h"
+#include "src/node/runtime/shim/protocol.h"
 
 struct shim_client;
 

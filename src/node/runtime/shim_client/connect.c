@@ -1,4 +1,4 @@
-#include "connect.h"
+#include "src/node/runtime/shim_client/connect.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,13 +12,13 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "common/unix_socket.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
-#include "shim/protocol.h"
-#include "start_shim.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/common/unix_socket.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim_client/start_shim.h"
 
 #define RESPONSE_MS_MAX 5000
 /* For `runtime_check_shim`, which waits in vain while the shim serves another agent. */

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "launch/launch.h"
+#include "src/node/runtime/launch/launch.h"
 
 #define LINK_BUILD_CHARS 16
 

@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "codecs.h"
-#include "common/unix_socket.h"
 #include "os/file.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/common/unix_socket.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Retry interval after the proxy fails to listen, for example because its port is in use. */
 #define RETRY_MS 30000

@@ -1,4 +1,4 @@
-#include "start_shim.h"
+#include "src/node/runtime/shim_client/start_shim.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "shim/shim_args.h"
+#include "src/node/runtime/shim/shim_args.h"
 
 #define COPY_BYTES_MAX ((size_t)1 << 30)
 

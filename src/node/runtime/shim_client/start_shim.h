@@ -5,8 +5,8 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "connect.h"
-#include "launch/launch.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/shim_client/connect.h"
 
 /* A sealed in-memory copy of the executable, which neither a container (through /proc,
  * CVE-2019-5736) nor an upgrade can modify. */

@@ -1,4 +1,4 @@
-#include "bundle.h"
+#include "src/node/runtime/storage/bundle.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -8,8 +8,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "os/file.h"
+#include "src/node/runtime/common/fs.h"
 
 static void bundle_path(const struct managed_pod *pod, const char *container, const char *file,
                         char path[static RUNTIME_PATH_BYTES_MAX])

@@ -3,8 +3,8 @@
 #ifndef SHOAL_RUNTIME_STORAGE_BUNDLE_H
 #define SHOAL_RUNTIME_STORAGE_BUNDLE_H
 
-#include "launch/launch.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Creates the bundle and sets `launch->bundle_dir`, unless the container has no hooks. */
 int bundle_create(const struct managed_pod *pod, struct arena *arena,

@@ -10,12 +10,12 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "logs/log_history.h"
 #include "os/space.h"
-#include "policy/evict.h"
-#include "policy/requests.h"
 #include "runtime/log.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/logs/log_history.h"
+#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's
  * growth. */

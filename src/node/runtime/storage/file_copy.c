@@ -2,7 +2,7 @@
  * is {"files": {PATH: HASH}, "kept": {PATH: HASH}, "versions": {"CONTAINER:SUB_PATH": HASH}}.
  * Containers can change it and everything around it, so all paths are resolved inside the volume.
  */
-#include "file_copy.h"
+#include "src/node/runtime/storage/file_copy.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -25,8 +25,8 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/space.h"
-#include "policy/passwd.h"
 #include "runtime/root.h"
+#include "src/node/runtime/policy/passwd.h"
 
 #define COPY_INDEX_NAME       "index"
 #define COPY_STAGED_NAME      "staged"

@@ -5,7 +5,7 @@
 #define SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 
 #include "base/buf.h"
-#include "seed.h"
+#include "src/node/runtime/storage/seed.h"
 
 /* A directory in the volume's root. It has the index of the copied files, and the new versions
  * of those that were skipped because a container has written them. */

@@ -1,4 +1,4 @@
-#include "host_paths.h"
+#include "src/node/runtime/storage/host_paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,10 +11,10 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "common/fs.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "pool/child.h"
+#include "src/node/runtime/common/fs.h"
 
 /* ---- One path */
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_RUNTIME_STORAGE_HOST_PATHS_H
 #define SHOAL_RUNTIME_STORAGE_HOST_PATHS_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Returns true unless the agent itself has created the volume's directory. */
 bool host_path_is_foreign(const struct managed_pod *pod, const struct runtime_volume *volume);

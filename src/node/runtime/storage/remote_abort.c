@@ -1,4 +1,4 @@
-#include "remote_abort.h"
+#include "src/node/runtime/storage/remote_abort.h"
 
 #include <fcntl.h>
 #include <sched.h>

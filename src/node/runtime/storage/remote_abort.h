@@ -3,7 +3,7 @@
 #ifndef SHOAL_RUNTIME_STORAGE_REMOTE_ABORT_H
 #define SHOAL_RUNTIME_STORAGE_REMOTE_ABORT_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* How long killed processes may spend flushing their writes. */
 #define REMOTE_FLUSH_TIMEOUT_MS 5000

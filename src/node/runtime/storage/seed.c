@@ -1,7 +1,7 @@
 /* The files are copied to a staging directory and synced. Renaming that copy to READY commits it.
  * Its entries are then moved into the volume, also after a crash. Renaming the copy over the volume
  * would be a single step, but pods that already mount the volume would keep the old directory. */
-#include "seed.h"
+#include "src/node/runtime/storage/seed.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,8 +20,8 @@
 #include "os/file.h"
 #include "os/thread.h"
 #include "runtime/root.h"
-#include "runtime_internal.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define READY           "ready"
 #define DIRECTORY_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)

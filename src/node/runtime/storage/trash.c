@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "pod/pod_store.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/runtime_internal.h"
 
 #define JOB_MS_MAX 100
 

@@ -9,11 +9,11 @@
 #include "base/status/kept_files.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "common/arena.h"
-#include "file_copy.h"
-#include "host_paths.h"
-#include "runtime_internal.h"
-#include "seed.h"
+#include "src/node/runtime/common/arena.h"
+#include "src/node/runtime/runtime_internal.h"
+#include "src/node/runtime/storage/file_copy.h"
+#include "src/node/runtime/storage/host_paths.h"
+#include "src/node/runtime/storage/seed.h"
 
 /* Has its own copy of everything, because the pod may be freed before the job completes. */
 struct volume_job {

@@ -1,4 +1,4 @@
-#include "volumes.h"
+#include "src/node/runtime/storage/volumes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,13 +9,13 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "common/ip.h"
-#include "host_paths.h"
-#include "launch/launch_build.h"
 #include "os/file.h"
-#include "policy/resolv_conf.h"
-#include "volumes/driver.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/common/ip.h"
+#include "src/node/runtime/launch/launch_build.h"
+#include "src/node/runtime/policy/resolv_conf.h"
+#include "src/node/runtime/storage/host_paths.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
 /* Fits a hosts file with a 100,000-line ad-blocking list. */

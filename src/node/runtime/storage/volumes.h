@@ -2,7 +2,7 @@
 #ifndef SHOAL_RUNTIME_STORAGE_VOLUMES_H
 #define SHOAL_RUNTIME_STORAGE_VOLUMES_H
 
-#include "runtime_internal.h"
+#include "src/node/runtime/runtime_internal.h"
 
 /* Lets each volume's driver prepare it (volumes/driver.h). */
 int volumes_create(const struct managed_pod *pod, struct error *error);

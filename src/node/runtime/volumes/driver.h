@@ -3,8 +3,8 @@
 #ifndef SHOAL_RUNTIME_VOLUMES_DRIVER_H
 #define SHOAL_RUNTIME_VOLUMES_DRIVER_H
 
-#include "child/step.h"
-#include "launch/launch.h"
+#include "src/node/runtime/child/step.h"
+#include "src/node/runtime/launch/launch.h"
 
 /* One volume that a pod's sandbox mounts. */
 struct volume_mount {

@@ -9,7 +9,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "driver.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define SHM_BYTES (UINT64_C(64) << 20) /* Default size of /dev/shm in Docker and Kubernetes. */
 

@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 
 #include "base/buf.h"
-#include "child/layers.h"
-#include "driver.h"
 #include "os/file.h"
 #include "runtime/root.h"
+#include "src/node/runtime/child/layers.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define OPTIONS_BYTES 4095 /* mount(2) accepts at most one page of options. */
 

@@ -11,9 +11,9 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "driver.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
+#include "src/node/runtime/volumes/driver.h"
 
 #define NFS_PORT       2049
 #define CONNECT_MS_MAX 5000

@@ -18,7 +18,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "source.h"
+#include "src/cli/compose/source.h"
 
 #define WORDS_MAX 16
 

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
-#include "spec/spec.h"
+#include "src/cli/compose/spec/spec.h"
 
 #define PAGES SOURCE_DIR "/../../../../docs/reference/"
 

@@ -1,8 +1,6 @@
 test('core/acme/schedule', executable('test_acme_schedule', 'test_schedule.c',
-  include_directories: include_directories('../../../../src/core/acme'), dependencies: [acme_dep, check_dep]), suite: 'unit')
+  dependencies: [acme_dep, check_dep]), suite: 'unit')
 test('core/acme/plan', executable('test_acme_plan', 'test_plan.c', link_with: step_test_lib,
-  include_directories: include_directories('../step', '../../../../src/core/acme', '../../../../src/core/step', '../../../../src/sim/cluster'),
   dependencies: [acme_dep, step_dep, sim_dep, membership_dep, gossip_dep, register_dep, check_dep]), suite: 'unit', timeout: 120)
 test('core/acme/controller', executable('test_acme_controller', 'test_controller.c', link_with: step_test_lib,
-  include_directories: include_directories('../step', '../../../../src/sim/cluster'),
   dependencies: [step_dep, sim_dep, check_dep]), suite: 'unit', timeout: 120)

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "acme/call.h"
-#include "acme_server.h"
 #include "base/bytes.h"
-#include "cluster.h"
 #include "model/load.h"
 #include "shoal/certificates.h"
+#include "src/sim/cluster/acme_server.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define SECRET "secrets/default/tls"
 

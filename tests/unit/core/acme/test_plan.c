@@ -1,25 +1,25 @@
 /* Tests the ACME client on one core, against the simulator's server. The planner has the server's
  * clock, which jumps to each time at which the planner asks to be woken. */
-#include "plan.h"
+#include "src/core/acme/plan.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
-#include "acme_server.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "cluster.h"
-#include "controllers.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/load.h"
-#include "order.h"
 #include "shoal/certificates.h"
+#include "src/core/acme/order.h"
+#include "src/core/step/controllers.h"
+#include "src/sim/cluster/acme_server.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define MINUTE_MS     UINT64_C(60000)
 #define HOUR_MS       (60 * MINUTE_MS)

@@ -1,5 +1,5 @@
 /* Tests renewal times, backoff, Retry-After and token buckets. */
-#include "schedule.h"
+#include "src/core/acme/schedule.h"
 
 #include <check.h>
 

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define RECEIVER     ALERTS_RECEIVER_PREFIX "hook"
 #define WEB          "namespace/shop/web"

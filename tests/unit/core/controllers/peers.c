@@ -1,4 +1,4 @@
-#include "peers.h"
+#include "tests/unit/core/controllers/peers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "model/load.h"
 #include "model/object/owner.h"
-#include "objects/object_controller.h"
+#include "src/core/controllers/objects/object_controller.h"
 
 struct peer peers[PEERS];
 bool peers_cut, peers_full;

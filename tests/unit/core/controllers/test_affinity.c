@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control_internal.h"
-#include "world.h"
+#include "src/core/controllers/control_internal.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define HOST "\"topologyKey\":\"kubernetes.io/hostname\""
 #define ZONE "\"topologyKey\":\"topology.kubernetes.io/zone\""

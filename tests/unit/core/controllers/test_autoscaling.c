@@ -3,8 +3,8 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "autoscaling/algorithm.h"
 #include "base/array.h"
+#include "src/core/controllers/autoscaling/algorithm.h"
 
 #define MINUTE_MS 60000
 

@@ -7,8 +7,8 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/failure_record.h"
-#include "peers.h"
 #include "store/loops.h"
+#include "tests/unit/core/controllers/peers.h"
 
 #define MINUTE UINT64_C(60000)
 #define KEY    "cronjobs.batch/default/c"

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "candidates/candidates.h"
-#include "control_internal.h"
-#include "world.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/control_internal.h"
+#include "tests/unit/core/controllers/world.h"
 
 static struct world world;
 

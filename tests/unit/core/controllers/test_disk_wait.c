@@ -2,7 +2,7 @@
  * pods but not running ones (docs/adr/0023). */
 #include <stdlib.h>
 
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define UNAVAILABLE_1 "{\"rollingUpdate\":{\"maxSurge\":0,\"maxUnavailable\":1}}"
 

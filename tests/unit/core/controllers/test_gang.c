@@ -4,7 +4,7 @@
 #include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
 #include "store/loops.h"
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define IMAGE 7
 #define SIZE  3

@@ -8,9 +8,9 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
-#include "peers.h"
-#include "state/members.h"
+#include "src/core/controllers/state/members.h"
 #include "store/loops.h"
+#include "tests/unit/core/controllers/peers.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"
 #define DIGEST "sha256:1111111111111111111111111111111111111111111111111111111111111111"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define HIGH "\"priorityClassName\":\"system-cluster-critical\","
 

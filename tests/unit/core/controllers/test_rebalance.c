@@ -1,7 +1,7 @@
 /* Tests rebalancing onto returning nodes, and bin packing (proto/placement.md 12). */
 #include <stdlib.h>
 
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define NEVER "\"shoal.dev/rebalance\":\"never\""
 #define PACK  "\"shoal.dev/placement\":\"pack\""

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "volumes/replication.h"
-#include "world.h"
+#include "src/core/controllers/volumes/replication.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define INTERVAL_MS 20000
 #define VOLUMES_MAX 32

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "state/pods.h"
-#include "state/slot_history.h"
-#include "state/workloads.h"
-#include "world.h"
+#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workloads.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
 

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "model/encoding/json_field.h"
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #define SURGE_1       "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
 #define UNAVAILABLE_1 "{\"rollingUpdate\":{\"maxSurge\":0,\"maxUnavailable\":1}}"

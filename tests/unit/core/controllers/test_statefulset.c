@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control_internal.h"
 #include "controllers/lease_stops.h"
+#include "src/core/controllers/control_internal.h"
 #include "store/loops.h"
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 static struct world world;
 

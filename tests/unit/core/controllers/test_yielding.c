@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "scheduling/scheduling.h"
-#include "state/workloads.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/workloads.h"
 
 #define NOW_WALL_MS 1000000
 

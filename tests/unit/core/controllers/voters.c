@@ -2,7 +2,7 @@
  * available. */
 #include <string.h>
 
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 static struct world_lease *lease_of(struct world *world, struct bytes name)
 {

@@ -1,4 +1,4 @@
-#include "world.h"
+#include "tests/unit/core/controllers/world.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/load.h"
 #include "model/object/owner.h"
-#include "state/workloads.h"
+#include "src/core/controllers/state/workloads.h"
 #include "store/loops.h"
 
 #define WALL_0   UINT64_C(1748736000000)

@@ -4,14 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/yaml_reader.h"
@@ -23,6 +21,8 @@
 #include "service/ingress.h"
 #include "shoal/floating.h"
 #include "shoal/gateways.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define WEB          "backendRefs: [{name: web, port: 80}]"
 #define PARENT       "parentRefs: [{name: g, namespace: infra}]"

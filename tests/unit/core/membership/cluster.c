@@ -1,4 +1,4 @@
-#include "cluster_internal.h"
+#include "tests/unit/core/membership/cluster_internal.h"
 
 #include "base/assert.h"
 #include "base/hash.h"

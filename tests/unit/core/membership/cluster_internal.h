@@ -2,7 +2,7 @@
 #ifndef TESTS_MEMBER_CLUSTER_INTERNAL_H
 #define TESTS_MEMBER_CLUSTER_INTERNAL_H
 
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
 

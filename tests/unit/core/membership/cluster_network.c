@@ -1,5 +1,5 @@
 /* The simulated network: packets in flight, packet loss and refused connections. */
-#include "cluster_internal.h"
+#include "tests/unit/core/membership/cluster_internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

@@ -1,5 +1,5 @@
 /* Wait conditions and queries for the simulated cluster. */
-#include "cluster_internal.h"
+#include "tests/unit/core/membership/cluster_internal.h"
 
 #include "base/assert.h"
 

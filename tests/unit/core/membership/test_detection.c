@@ -1,5 +1,5 @@
 /* Tests failure detection latency in virtual time, against the targets in proto/gossip.md 9. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Tests the module's internals in isolation: the suspicion window, the roster and records. */
-#include "table.h"
+#include "src/core/membership/table.h"
 
 #include "base/array.h"
 #include "base/hash.h"

@@ -1,6 +1,6 @@
 /* Tests edge cases of the network and of startup. See docs/development/edge-cases.md and the
  * comment at the top of test_identity.c. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include "base/memory.h"
 

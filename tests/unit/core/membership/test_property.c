@@ -1,7 +1,7 @@
 /* Property tests over many seeds. After faults stop, all members agree. A healthy member is never
  * evicted, despite packet loss, stalling peers or frequent restarts. Unhealthy members cause no
  * storm of updates. Assertions print the failing seed. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Tests that dead members rejoin cheaply (proto/gossip.md 4.7 and 5). Without these rules, each
  * member of a healed partition is accused again by the whole other side, and every refutation slows
  * it down. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Tests the rules of proto/gossip.md that the edge case tests do not reach: which of two records
  * wins, who may send what, and how a table behaves before it starts and after it leaves. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <string.h>

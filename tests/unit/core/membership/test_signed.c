@@ -3,7 +3,7 @@
  * others.
  *
  * "Fails without" names the code that a test depends on. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <sodium.h>

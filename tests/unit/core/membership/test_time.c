@@ -1,6 +1,6 @@
 /* Tests edge cases of time. See docs/development/edge-cases.md and the comment at the top of
  * test_identity.c. */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 

@@ -1,6 +1,6 @@
 /* Tests that each member holds a watch connection to the next member in the ID ring
  * (proto/gossip.md 4.10). */
-#include "cluster.h"
+#include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "group.h"
+#include "tests/unit/core/register/group.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "group.h"
+#include "tests/unit/core/register/group.h"
 
 /* Longer than two passes of a collector that wakes only for the roster. */
 #define PASSES_MS 20000

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "group.h"
+#include "tests/unit/core/register/group.h"
 
 #define KEY      "pods/a/db-0"
 #define LEASE_MS 5000

@@ -5,7 +5,7 @@
 
 #include "base/prng.h"
 #include "base/text.h"
-#include "group.h"
+#include "tests/unit/core/register/group.h"
 
 START_TEST(every_node_reads_what_one_wrote)
 {

@@ -4,9 +4,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "lib.h"
 #include "service/ingress.h"
 #include "service/refresh.h"
+#include "tests/unit/core/store/lib.h"
 
 #define BACKEND "{\"service\":{\"name\":\"s\",\"port\":{\"number\":1}}}"
 

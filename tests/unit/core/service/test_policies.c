@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "lib.h"
 #include "service/refresh.h"
+#include "tests/unit/core/store/lib.h"
 
 #define HERE 2
 

@@ -5,10 +5,10 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "lib.h"
 #include "service/floating.h"
 #include "service/port_requests.h"
 #include "service/refresh.h"
+#include "tests/unit/core/store/lib.h"
 
 /* A service table over a store with one workload, "web", whose pods run version 1 or 2. */
 struct world {

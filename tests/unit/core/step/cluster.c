@@ -1,4 +1,4 @@
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "key_cluster.h"
+#include "tests/unit/core/step/key_cluster.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,6 +13,6 @@ endforeach
 step_key_cluster = static_library('step_key_cluster', 'key_cluster.c', dependencies: [step_dep, check_dep])
 foreach name : ['bans', 'keys']
   test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_key_cluster,
-      include_directories: include_directories('../../../../src'), dependencies: [step_dep, check_dep]),
+      dependencies: [step_dep, check_dep]),
     suite: 'unit', timeout: 300)
 endforeach

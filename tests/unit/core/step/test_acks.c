@@ -6,9 +6,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/durability.h"
-#include "wire_messages.h"
+#include "tests/unit/core/step/cluster.h"
+#include "wire/wire_messages.h"
 
 #define KEY  "deployments.apps/default/web"
 #define BODY "{\"spec\":{\"replicas\":1}}"

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define RECORDS "podadmissions.shoal.dev/"
 

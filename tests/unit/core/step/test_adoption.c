@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS       3
 #define STATEFULSET "statefulsets.apps/default/w"

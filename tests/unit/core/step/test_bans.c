@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "key_cluster.h"
+#include "tests/unit/core/step/key_cluster.h"
 
 #define SOON_MS 3000
 

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "shoal/problems.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define DATA  "persistentvolumeclaims/a/data"
 #define OTHER "persistentvolumeclaims/b/other"

@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define KEY  "configmaps/default/a"
 #define BODY "{\"data\":{}}"

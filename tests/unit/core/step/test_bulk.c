@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define OBJECTS_COUNT     10000
 #define ASSIGNMENTS_COUNT 100000

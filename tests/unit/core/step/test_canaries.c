@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cluster.h"
 #include "effect/canary_errors.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_slice.h"
 #include "model/load.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define INGRESS "ingresses.networking.k8s.io/default/new"
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/problems.h"
+#include "tests/unit/core/step/cluster.h"
 
 static struct cluster cluster;
 

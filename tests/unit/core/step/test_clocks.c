@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "cluster.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define KEY     "configmaps/default/x"
 #define DAY_MS  INT64_C(86400000)

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/coordinator.h"
 #include "shoal/majority.h"
 #include "shoal/quotas.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define KEY "configmaps/default/shared"
 /* Longer than the time after a membership change in which keys are fetched first. */

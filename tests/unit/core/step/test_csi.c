@@ -5,11 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "effect/replica_task.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -20,6 +18,8 @@
 #include "model/object/volume_group.h"
 #include "model/validation/canonical.h"
 #include "shoal/csi.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS   3
 #define STORAGE "'apiVersion':'storage.k8s.io/v1',"

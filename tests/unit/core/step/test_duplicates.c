@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/object/volume.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS    6
 #define CLAIM    "persistentvolumeclaims/default/data"

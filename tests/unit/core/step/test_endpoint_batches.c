@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "cluster.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define OBSERVER 2
 /* From docs/adr/0138. */

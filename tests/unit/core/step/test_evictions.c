@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS 3
 

@@ -5,9 +5,9 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_search.h"
 #include "shoal/features.h"
+#include "tests/unit/core/step/cluster.h"
 
 static bool is_turbo(struct bytes body)
 {

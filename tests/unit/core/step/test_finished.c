@@ -5,9 +5,9 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/load.h"
 #include "shoal/quotas.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define POD_SPEC "containers: [{name: c, image: i}]"
 

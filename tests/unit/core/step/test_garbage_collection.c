@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "shoal/leases.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define NAMESPACE      "namespaces//lab"
 #define NAMESPACE_BODY "{\"metadata\":{\"name\":\"lab\"}}"

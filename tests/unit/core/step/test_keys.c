@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "core/step/keys/ring.h"
-#include "key_cluster.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
+#include "src/core/step/keys/ring.h"
+#include "tests/unit/core/step/key_cluster.h"
 
 /* Enough time for a few gossip rounds and one key ring check. */
 #define SOON_MS 3000

@@ -6,11 +6,11 @@
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/majority.h"
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
+#include "tests/unit/core/step/cluster.h"
 
 static struct cluster c;
 

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/evictions.h"
 #include "shoal/shutdown.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define WEB         "deployments.apps/default/web"
 #define PEERS_COUNT 8

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "cluster.h"
 #include "shoal/features.h"
 #include "shoal/problems.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define OLD    3 /* The peer that runs the older version. */
 #define DRIVER "csidrivers.storage.k8s.io//a"

@@ -6,11 +6,11 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "cluster.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS       3
 #define RECORDS_MAX 256

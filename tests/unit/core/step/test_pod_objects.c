@@ -5,11 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/adoption.h"
@@ -17,6 +15,8 @@
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
 #include "shoal/pod_objects.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS             3
 #define SET               "replicasets.apps/default/w"

@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/problems.h"
+#include "tests/unit/core/step/cluster.h"
 
 static struct cluster cluster;
 

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define WEB       "deployments.apps/default/web"
 #define NAMESPACE "namespaces//lab"

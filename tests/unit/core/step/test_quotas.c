@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
-#include "cluster.h"
 #include "shoal/coordinator.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS 3
 #define QUOTA                                                                                      \

@@ -1,7 +1,7 @@
 /* Tests the broadcast of records in batches (proto/gossip.md 8.5), with two groups of members. */
 #include <string.h>
 
-#include "cluster.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define KEY        "configmaps/default/a"
 #define BODY_BYTES 900

@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/reseal.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS      3
 #define DEPLOYMENT "deployments.apps/default/web"

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../existing_object.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/object/finalizers.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS 3
 

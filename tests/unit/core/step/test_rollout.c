@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/object/annotation.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define DEPLOYMENT       "deployments.apps/default/web"
 #define DEADLINE_SECONDS 20

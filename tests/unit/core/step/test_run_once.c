@@ -5,15 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "shoal/pod_objects.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define POD        "pods/default/p"
 #define DEPLOYMENT "deployments.apps/default/d"

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define NODES      3
 #define DEPLOYMENT "deployments.apps/default/web"

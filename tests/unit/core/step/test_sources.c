@@ -5,9 +5,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "shoal/autoscaling.h"
 #include "shoal/sources.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define PEERS       4
 #define DESCRIPTION "{\"url\":\"hf://a/b\"}"

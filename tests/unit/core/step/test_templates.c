@@ -6,12 +6,12 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/load.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define RECORDS "jobprogresses.shoal.dev/"
 #define LATE    2 /* The peer that has not joined yet. */

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../existing_object.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "cluster.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
 
 #define NODES    3
 #define TICK_MS  25

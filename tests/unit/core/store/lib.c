@@ -1,11 +1,11 @@
-#include "lib.h"
+#include "tests/unit/core/store/lib.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
-#include "objects/entries.h"
-#include "records/records.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/records/records.h"
 #include "store/archive.h"
 
 struct store *make_store_with(struct store_config config)

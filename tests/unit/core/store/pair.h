@@ -2,7 +2,7 @@
 #ifndef SHOAL_TESTS_STORE_PAIR_H
 #define SHOAL_TESTS_STORE_PAIR_H
 
-#include "lib.h"
+#include "tests/unit/core/store/lib.h"
 
 static struct store *a, *b;
 

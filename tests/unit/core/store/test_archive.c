@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lib.h"
 #include "store/archive.h"
 #include "store/limits.h"
+#include "tests/unit/core/store/lib.h"
 
 #define TOMBSTONES_MAX 4 /* Applies separately to recent and old tombstones. */
 

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "lib.h"
-#include "records/records.h"
+#include "src/core/store/records/records.h"
 #include "store/loops.h"
 #include "store/revision.h"
+#include "tests/unit/core/store/lib.h"
 
 /* The local node is node 1 in generation 100. Peers have IDs from 2 up. */
 static struct store *store;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib.h"
+#include "tests/unit/core/store/lib.h"
 
 #define PEERS_COUNT 4
 

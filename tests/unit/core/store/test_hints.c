@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "pair.h"
-#include "sync/items.h"
+#include "src/core/store/sync/items.h"
+#include "tests/unit/core/store/pair.h"
 
 /* Makes `a` send hints for all its records. */
 static struct exchange hint_at_all(void)

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "lib.h"
 #include "store/hlc.h"
+#include "tests/unit/core/store/lib.h"
 
 /* Fails if hlc_next() follows the wall clock backward. */
 START_TEST(never_decreases_with_any_wall_clock)

@@ -6,10 +6,10 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "containers/blobs.h"
-#include "containers/index.h"
-#include "containers/slab.h"
-#include "encoding/delta.h"
+#include "src/core/store/containers/blobs.h"
+#include "src/core/store/containers/index.h"
+#include "src/core/store/containers/slab.h"
+#include "src/core/store/encoding/delta.h"
 
 #define VALUES_MAX 5000
 

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "pair.h"
+#include "tests/unit/core/store/pair.h"
 
 static void fill(struct store *store, uint32_t objects_count, uint32_t assignments_count)
 {

@@ -1,8 +1,8 @@
 /* Tests the control flow of store/loops.h. */
 #include "base/trail.h"
-#include "lib.h"
 #include "store/loops.h"
 #include "store/quarantine.h"
+#include "tests/unit/core/store/lib.h"
 
 static struct store *store;
 

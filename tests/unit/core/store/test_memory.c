@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "lib.h"
 #include "store/loops.h"
+#include "tests/unit/core/store/lib.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SANITIZED 1

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/arena.h"
-#include "lib.h"
+#include "tests/unit/core/store/lib.h"
 
 #define KEYS_COUNT 2
 static const char *const keys[KEYS_COUNT] = {"a/1", "a/2"};

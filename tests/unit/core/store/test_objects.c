@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "lib.h"
 #include "store/loops.h"
+#include "tests/unit/core/store/lib.h"
 
 #define KEY "deployments.apps/default/web"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "lib.h"
 #include "store/precedence.h"
 #include "store/proposals.h"
+#include "tests/unit/core/store/lib.h"
 
 #define KEY            "a/1"
 #define VERSIONS_COUNT 6

@@ -6,8 +6,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "lib.h"
 #include "store/loops.h"
+#include "tests/unit/core/store/lib.h"
 
 static struct store *store;
 

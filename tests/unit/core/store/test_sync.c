@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "pair.h"
+#include "tests/unit/core/store/pair.h"
 
 /* Asserts that one exchange converges, and that the reverse exchange has nothing to do. */
 static void exchange_equal(struct store *from, struct store *to, struct exchange *ret_exchange)

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lib.h"
-#include "objects/entries.h"
-#include "records/records.h"
+#include "src/core/store/objects/entries.h"
+#include "src/core/store/records/records.h"
+#include "tests/unit/core/store/lib.h"
 
 static struct store *store;
 static size_t taken;

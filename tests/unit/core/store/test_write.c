@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "lib.h"
 #include "store/archive.h"
+#include "tests/unit/core/store/lib.h"
 
 #define KEY "deployments.apps/default/web"
 

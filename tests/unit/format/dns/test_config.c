@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "dns/config.h"
-#include "name_text.h"
+#include "tests/unit/format/dns/name_text.h"
 
 static const struct {
     const char *text, *parsed; /* "SERVERS | SEARCHES | NDOTS TIMEOUT ATTEMPTS [OPTIONS]" */

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
-#include "name_text.h"
+#include "tests/unit/format/dns/name_text.h"
 
 static struct dns_zone *zone;
 static struct dns_domains domains;

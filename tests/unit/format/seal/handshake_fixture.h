@@ -3,7 +3,7 @@
 #define SHOAL_TESTS_HANDSHAKE_FIXTURE_H
 
 #include "seal/handshake.h"
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 struct pair {
     struct seal_cluster clusters[2]; /* Index 0 is the initiator, and 1 the responder. */

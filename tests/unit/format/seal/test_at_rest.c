@@ -1,7 +1,7 @@
 /* Tests the sealing of values at rest. */
 #include "seal/at_rest.h"
 
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 static const uint8_t key[SEAL_TEXT_KEY_BYTES] = {7}, other_key[SEAL_TEXT_KEY_BYTES] = {8};
 

@@ -1,5 +1,5 @@
 /* Tests the installation of cluster keys. */
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 START_TEST(keys_are_installed)
 {

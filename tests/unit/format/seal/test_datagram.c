@@ -2,8 +2,8 @@
 #include "seal/datagram.h"
 
 #include "base/array.h"
-#include "key_ring.h"
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/key_ring.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 static struct seal_cluster cluster;
 static struct seal_sender alice;

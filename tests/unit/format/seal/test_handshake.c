@@ -1,7 +1,7 @@
 /* Tests the handshake that opens a sealed stream. */
 #include "base/array.h"
-#include "handshake_fixture.h"
-#include "key_ring.h"
+#include "tests/unit/format/seal/handshake_fixture.h"
+#include "tests/unit/format/seal/key_ring.h"
 
 static struct pair pair;
 

@@ -1,5 +1,5 @@
 /* Tests node identities, signatures and boot nonces. */
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 START_TEST(a_seed_determines_the_identity)
 {

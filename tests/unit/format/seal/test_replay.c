@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/prng.h"
 #include "seal/datagram.h"
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 #define SENDER 0xabcdu
 

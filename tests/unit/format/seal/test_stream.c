@@ -2,7 +2,7 @@
 #include "seal/stream.h"
 
 #include "base/array.h"
-#include "handshake_fixture.h"
+#include "tests/unit/format/seal/handshake_fixture.h"
 
 static struct pair pair;
 static struct seal_stream streams[2];

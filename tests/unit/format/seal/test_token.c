@@ -1,8 +1,8 @@
 /* Tests the formats of join tokens and key files. */
 #include "base/array.h"
 #include "base/text.h"
-#include "key_ring.h"
-#include "seal_fixture.h"
+#include "tests/unit/format/seal/key_ring.h"
+#include "tests/unit/format/seal/seal_fixture.h"
 
 static void make_token(char text[static SEAL_TOKEN_TEXT_BYTES_MAX])
 {

@@ -1,8 +1,8 @@
 /* Checks the implementation against proto/envelope.vectors. */
 #include "base/array.h"
 #include "base/text.h"
-#include "handshake_fixture.h"
 #include "seal/datagram.h"
+#include "tests/unit/format/seal/handshake_fixture.h"
 
 #define VALUE_BYTES_MAX 512
 

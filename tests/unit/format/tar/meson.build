@@ -1,2 +1,2 @@
 test('format/tar/copy', executable('test_tar_copy', 'test_copy.c', dependencies: [tar_dep, dirtree_dep, check_dep],
-  include_directories: include_directories('../../../../src/format/tar'), c_args: gnu_source), suite: 'unit', timeout: 60)
+  c_args: gnu_source), suite: 'unit', timeout: 60)

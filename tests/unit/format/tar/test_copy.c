@@ -14,7 +14,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "header.h"
+#include "src/format/tar/header.h"
 #include "tar/tarball.h"
 
 static char place[] = "/dev/shm/shoal-tarball-XXXXXX";

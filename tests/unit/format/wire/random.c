@@ -1,10 +1,10 @@
-#include "random.h"
+#include "tests/unit/format/wire/random.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "types.h"
+#include "tests/unit/format/wire/types.h"
 
 #define RUN_BYTES_MAX 40
 

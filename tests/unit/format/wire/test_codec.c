@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "types.h"
+#include "tests/unit/format/wire/types.h"
 
 static struct wire_arena arena;
 static struct buf out;

@@ -8,7 +8,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "types.h"
+#include "tests/unit/format/wire/types.h"
 
 #define ARENA_LIMIT     ((size_t)1 << 20)
 #define LINE_BYTES_MAX  65536

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "types.h"
+#include "tests/unit/format/wire/types.h"
 #include "wire/peek.h"
 
 #define ROUNDS       40

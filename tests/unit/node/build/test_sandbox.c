@@ -17,9 +17,9 @@
 #include "build/builder.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
-#include "privileges.h"
-#include "process/sandbox.h"
 #include "runtime/runtime.h"
+#include "src/node/build/process/sandbox.h"
+#include "tests/lib/privileges.h"
 
 #define IMAGES SANDBOX_DATA_DIR "/images"
 

@@ -1,2 +1,2 @@
 test('node/csi', executable('test_csi', 'test_csi.c', c_args: gnu_source,
-  dependencies: [csi_dep, csi_private_dep, dirtree_dep, grpc_dep, model_dep, check_dep]), suite: 'unit', timeout: 60)
+  dependencies: [csi_dep, dirtree_dep, grpc_dep, model_dep, check_dep]), suite: 'unit', timeout: 60)

@@ -16,12 +16,12 @@
 #include "csi/csi.h"
 #include "dirtree/dirtree.h"
 #include "grpc/socket.h"
-#include "messages.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"
-#include "privileges.h"
-#include "records.h"
+#include "src/node/csi/messages.h"
+#include "src/node/csi/records.h"
+#include "tests/lib/privileges.h"
 
 #define TARGET "pods/a/volumes/kubernetes.io~csi/pv/mount"
 

@@ -12,8 +12,8 @@
 #include "device/plugins.h"
 #include "grpc/socket.h"
 #include "model/encoding/protobuf.h"
-#include "plugin_messages.h"
-#include "plugins_internal.h"
+#include "src/node/device/plugin_messages.h"
+#include "src/node/device/plugins_internal.h"
 
 static struct device_table table;
 static struct buf message;

@@ -1,5 +1,5 @@
 /* Many changes fail, for example because a path does not exist. That is part of the randomness. */
-#include "random_tree.h"
+#include "tests/unit/node/dirtree/random_tree.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "slow_write.h"
+#include "tests/unit/node/dirtree/slow_write.h"
 
 #include <check.h>
 #include <fcntl.h>

@@ -14,8 +14,8 @@
 #include "dirtree/delta.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
-#include "random_tree.h"
-#include "slow_write.h"
+#include "tests/unit/node/dirtree/random_tree.h"
+#include "tests/unit/node/dirtree/slow_write.h"
 
 /* A tmpfs, because each delta syncs the whole file system. */
 static char place[] = "/dev/shm/shoal-delta-XXXXXX";

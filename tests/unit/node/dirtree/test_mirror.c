@@ -21,9 +21,9 @@
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
 #include "os/file.h"
-#include "privileges.h"
-#include "slow_write.h"
-#include "walk.h"
+#include "src/node/dirtree/walk.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/dirtree/slow_write.h"
 
 #define MIB ((off_t)1 << 20)
 

@@ -16,7 +16,7 @@
 
 #include "base/text.h"
 #include "dirtree/dirtree.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 
 /* On tmpfs, because a disk with online discard takes milliseconds per directory. */
 static char place[] = "/dev/shm/shoal-dirtree-XXXXXX";

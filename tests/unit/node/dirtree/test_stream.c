@@ -10,7 +10,7 @@
 #include "base/array.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 
 /* Not a tmpfs, which has user attributes only since Linux 6.6. */
 static char place[] = "/var/tmp/shoal-stream-XXXXXX";

@@ -6,7 +6,7 @@
 
 #include "base/prng.h"
 #include "base/text.h"
-#include "disk_fixture.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 #define ROUNDS_COUNT    25
 #define RECORDS_A_BATCH 40

@@ -6,7 +6,7 @@
 #include "base/prng.h"
 #include "base/text.h"
 #include "disk/salvage.h"
-#include "disk_fixture.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 #define RECORDS_COUNT 300
 #define PAGE_BYTES    4096

@@ -3,7 +3,7 @@
 #include <pthread.h>
 
 #include "base/text.h"
-#include "disk_fixture.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 START_TEST(commits_survive_reopening)
 {

@@ -5,8 +5,8 @@
 #include <sys/mount.h>
 
 #include "base/text.h"
-#include "disk_fixture.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 static void fill_with_file(const char *name)
 {

@@ -3,7 +3,7 @@
 #include <lmdb.h>
 
 #include "base/text.h"
-#include "disk_fixture.h"
+#include "tests/unit/node/disk/disk_fixture.h"
 
 /* Creates a backup at fixture_path("backup"), and then changes the state. */
 static void make_backup(void)

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "proxy.h"
+#include "src/node/http/proxy.h"
 
 static const char *const *variables; /* Names and values, terminated by NULL. */
 

@@ -7,8 +7,8 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "connection.h"
-#include "privileges.h"
+#include "src/node/http/connection.h"
+#include "tests/lib/privileges.h"
 
 static int roots_count(void)
 {

@@ -1,10 +1,10 @@
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 #include "base/architecture.h"
 #include "base/array.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 
 #include <archive.h>
 #include <archive_entry.h>

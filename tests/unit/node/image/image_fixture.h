@@ -14,10 +14,10 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/memory.h"
-#include "files.h"
 #include "image/digest.h"
 #include "image/store.h"
-#include "string_list.h"
+#include "src/node/image/files.h"
+#include "src/node/image/string_list.h"
 
 /* A tar entry. `type` is 'f' (file), 'd' (directory), 'l' (symbolic link), 'h' (hard link), 'c' or
  * 'b' (device), or 'p' (FIFO). `text` is the contents or the link target. A mode of 0 means 0644 or

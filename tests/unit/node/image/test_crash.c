@@ -13,7 +13,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static struct buf old_tar, new_tar;
 static struct made old_made, new_made;

@@ -6,9 +6,9 @@
 #include <zlib.h>
 
 #include "base/array.h"
-#include "format/decompress.h"
-#include "image_fixture.h"
 #include "os/file.h"
+#include "src/node/image/format/decompress.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static const struct stream_limits roomy = {
     .input_bytes_max = UINT64_MAX, .output_bytes_max = UINT64_MAX, .ratio_max = UINT32_MAX};

@@ -9,7 +9,7 @@
 
 #include "base/text.h"
 #include "image/source.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static void mount_disk(unsigned int kibibytes, unsigned int inodes)
 {

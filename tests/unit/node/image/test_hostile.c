@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static struct buf layer;
 

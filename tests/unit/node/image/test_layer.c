@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "image_fixture.h"
-#include "layer/layer.h"
 #include "os/file.h"
+#include "src/node/image/layer/layer.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static struct layer_info info;
 static struct image_strings warnings;

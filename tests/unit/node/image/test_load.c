@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "image/namespace.h"
 #include "image/sharing.h"
-#include "image_fixture.h"
 #include "os/file.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static struct buf layers[2];
 

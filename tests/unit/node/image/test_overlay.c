@@ -7,7 +7,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static void mount_image(const struct image *image)
 {

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "image/pack.h"
-#include "image_fixture.h"
-#include "layer/layer.h"
 #include "os/file.h"
+#include "src/node/image/layer/layer.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 /* A tar header's name field holds 100 bytes. */
 #define TEN       "0123456789"

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/source.h"
-#include "image_fixture.h"
-#include "load/bundle_internal.h"
+#include "src/node/image/load/bundle_internal.h"
+#include "tests/unit/node/image/image_fixture.h"
 #include "worker/worker.h"
 
 /* Message types of decompress.c and layer_worker.c. */

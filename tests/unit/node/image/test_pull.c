@@ -10,7 +10,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "image/repair.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 #define NAME "registry.lan:5000/web:1"
 

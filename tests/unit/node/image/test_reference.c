@@ -1,7 +1,7 @@
 /* Tests the parsing and normalization of image references. */
 #include "base/array.h"
 #include "base/text.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 

@@ -8,8 +8,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "image_fixture.h"
 #include "os/file.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static void write_text(const char *path, const char *text)
 {

@@ -7,7 +7,7 @@
 
 #include "base/architecture.h"
 #include "base/text.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static void shell(const char *script)
 {

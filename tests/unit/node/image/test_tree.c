@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "image/tree.h"
-#include "image_fixture.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 #define NAME     "sources.shoal.dev/shop.1.2:data"
 #define REVISION "sources.shoal.dev/shop.1.3:data"

@@ -1,8 +1,8 @@
 /* Tests resolving USER against /etc/passwd and /etc/group in merged layers, including malicious
  * files. */
 #include "base/array.h"
-#include "image_fixture.h"
-#include "layer/rootfs.h"
+#include "src/node/image/layer/rootfs.h"
+#include "tests/unit/node/image/image_fixture.h"
 
 static const char passwd[] = "root:x:0:0:root:/root:/bin/sh\n"
                              "# comment\n\n"

@@ -1,9 +1,9 @@
 network_test_deps = [network_dep, check_dep]
 test('node/network/acd', executable('test_network_acd', 'test_acd.c', dependencies: network_test_deps), suite: 'unit')
 test('node/network/ip_pool', executable('test_network_ip_pool', 'test_ip_pool.c', c_args: gnu_source,
-  include_directories: include_directories('../../../../src/node/network'), dependencies: network_test_deps), suite: 'unit')
+  dependencies: network_test_deps), suite: 'unit')
 test('node/network/port_table', executable('test_network_port_table', 'test_port_table.c', c_args: gnu_source,
-  include_directories: include_directories('../../../../src/node/network'), dependencies: network_test_deps), suite: 'unit')
+  dependencies: network_test_deps), suite: 'unit')
 test('node/network/path_finder', executable('test_network_path_finder', 'test_path_finder.c',
   dependencies: network_test_deps), suite: 'unit')
 network_netns = static_library('network_netns', 'netns.c', c_args: gnu_source, dependencies: network_test_deps)

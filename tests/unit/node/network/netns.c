@@ -1,4 +1,4 @@
-#include "netns.h"
+#include "tests/unit/node/network/netns.h"
 
 #include <check.h>
 #include <errno.h>
@@ -12,8 +12,8 @@
 #include <netinet/in.h>
 #include <netlink/netlink.h>
 
-#include "../../../../src/node/network/nft_internal.h"
 #include "base/text.h"
+#include "src/node/network/nft_internal.h"
 
 static int here(void)
 {

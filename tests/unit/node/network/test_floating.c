@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/integer.h"
-#include "netns.h"
 #include "network/floating_addresses.h"
+#include "tests/unit/node/network/netns.h"
 
 #define OWN_IP      0xc0000202u /* 192.0.2.2 */
 #define FLOATING_IP 0xc000020au

@@ -8,8 +8,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "netns.h"
 #include "network/firewall_advice.h"
+#include "tests/unit/node/network/netns.h"
 
 struct fixture {
     int left, node, right;

@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "base/prng.h"
-#include "ip_pool.h"
 #include "network/podnet.h"
+#include "src/node/network/ip_pool.h"
 
 START_TEST(every_address_is_allocated_once)
 {

@@ -10,7 +10,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "netns.h"
+#include "tests/unit/node/network/netns.h"
 
 #define HOST_PORT    8080 /* Published by the pod. */
 #define PROCESS_PORT 9090 /* Bound by a process on the node. */

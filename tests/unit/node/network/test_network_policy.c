@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <check.h>
 
-#include "netns.h"
+#include "tests/unit/node/network/netns.h"
 
 enum { SERVER, FRIEND, OUTSIDER, PODS_COUNT };
 

@@ -11,9 +11,9 @@
 #include <poll.h>
 
 #include "base/text.h"
-#include "netns.h"
 #include "network/metadata.h"
 #include "network/ports.h"
+#include "tests/unit/node/network/netns.h"
 
 struct fixture {
     int world, node, pod, other;

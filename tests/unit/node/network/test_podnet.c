@@ -10,7 +10,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
-#include "netns.h"
+#include "tests/unit/node/network/netns.h"
 
 /* Creates a namespace and enters it. */
 static int enter_new(void)

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "netns.h"
+#include "tests/unit/node/network/netns.h"
 
 /* Commands to run on the host. %s is the host side of the pod's interface. */
 static const char *const disruptions[] = {

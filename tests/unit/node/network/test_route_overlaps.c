@@ -7,8 +7,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "netns.h"
 #include "network/host_address.h"
+#include "tests/unit/node/network/netns.h"
 
 #define OWN_SUBNET  "10.200.1.0/24"
 #define PEER_SUBNET "10.200.2.0/24"

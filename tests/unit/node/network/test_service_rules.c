@@ -11,10 +11,10 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "netns.h"
 #include "network/dns_port.h"
 #include "network/floating_addresses.h"
 #include "network/holding.h"
+#include "tests/unit/node/network/netns.h"
 
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
 #define PODS_COUNT 2

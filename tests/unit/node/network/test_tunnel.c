@@ -16,8 +16,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "netns.h"
 #include "network/paths.h"
+#include "tests/unit/node/network/netns.h"
 
 /* Larger than any packet, so that MTU problems stall the transfer. */
 #define TRANSFER_BYTES 200000

@@ -1,4 +1,4 @@
-registry_test_deps = [registry_dep, registry_private_dep, check_dep]
+registry_test_deps = [registry_dep, check_dep]
 foreach name : ['challenge', 'registry']
   test('node/registry/' + name,
     executable('test_registry_' + name, 'test_' + name + '.c', dependencies: registry_test_deps, c_args: gnu_source,

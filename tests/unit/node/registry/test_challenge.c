@@ -1,5 +1,5 @@
 /* Tests the parsing of real and malformed WWW-Authenticate headers. */
-#include "challenge.h"
+#include "src/node/registry/challenge.h"
 
 #include <check.h>
 #include <string.h>

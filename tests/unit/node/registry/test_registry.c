@@ -22,7 +22,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 
 /* One request and its response. "%d" in a string expands to the server's port. If `response` is
  * NULL, the server hangs until the client cancels. */

@@ -1,4 +1,4 @@
-#include "faulty_storage.h"
+#include "tests/unit/node/repository/faulty_storage.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_TESTS_FAULTY_STORAGE_H
 #define SHOAL_TESTS_FAULTY_STORAGE_H
 
-#include "storage/backend.h"
+#include "src/node/repository/storage/backend.h"
 
 #define FAULTY_FILES_MAX 128
 

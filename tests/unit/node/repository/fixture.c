@@ -1,4 +1,4 @@
-#include "fixture.h"
+#include "tests/unit/node/repository/fixture.h"
 
 #include <limits.h>
 #include <signal.h>

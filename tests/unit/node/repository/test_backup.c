@@ -12,10 +12,10 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "blobs/store.h"
-#include "fixture.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/repository/blobs/store.h"
+#include "tests/unit/node/repository/fixture.h"
 
 #define KIB ((size_t)1 << 10)
 #define MIB ((size_t)1 << 20)

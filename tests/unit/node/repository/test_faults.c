@@ -6,11 +6,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "faulty_storage.h"
-#include "files.h"
-#include "fixture.h"
-#include "format/rfc3339.h"
 #include "os/clock.h"
+#include "src/node/repository/files.h"
+#include "src/node/repository/format/rfc3339.h"
+#include "tests/unit/node/repository/faulty_storage.h"
+#include "tests/unit/node/repository/fixture.h"
 
 static struct faulty_storage *storage, *saved;
 static struct repository *repository;

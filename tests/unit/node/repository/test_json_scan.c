@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_skip.h"
 #include "base/prng.h"
-#include "format/json_scan.h"
+#include "src/node/repository/format/json_scan.h"
 
 #define DOCUMENTS_COUNT 1000
 

@@ -10,11 +10,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fixture.h"
 #include "os/file.h"
-#include "privileges.h"
 #include "repository/s3.h"
-#include "storage/backend.h"
+#include "src/node/repository/storage/backend.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/repository/fixture.h"
 
 #define OK(body)              "HTTP/1.1 200 OK\r\n\r\n" body
 #define FAILURE(status, code) "HTTP/1.1 " status " X\r\n\r\n<Error><Code>" code "</Code></Error>"

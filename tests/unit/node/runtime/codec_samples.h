@@ -3,8 +3,8 @@
 #ifndef SHOAL_TESTS_RUNTIME_CODEC_SAMPLES_H
 #define SHOAL_TESTS_RUNTIME_CODEC_SAMPLES_H
 
-#include "launch/launch.h"
-#include "pod/record.h"
+#include "src/node/runtime/launch/launch.h"
+#include "src/node/runtime/pod/record.h"
 
 /* Booleans can differ only across variants: boolean n is true in variant v if bit v of n is set. */
 #define VARIANTS_COUNT 4

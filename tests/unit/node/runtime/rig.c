@@ -1,4 +1,4 @@
-#include "rig.h"
+#include "tests/unit/node/runtime/rig.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -17,11 +17,11 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "network/podnet.h"
 #include "os/file.h"
-#include "remove_dir.h"
 #include "runtime/shim.h"
+#include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/remove_dir.h"
 
 #define BUSYBOX "/bin/busybox"
 

@@ -2,8 +2,8 @@
 #include <signal.h>
 #include <string.h>
 
-#include "rig.h"
 #include "runtime/exec.h"
+#include "tests/unit/node/runtime/rig.h"
 
 struct talk {
     struct rig *rig;

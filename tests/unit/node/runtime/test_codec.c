@@ -10,9 +10,9 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "codec_samples.h"
-#include "codecs.h"
-#include "pod/pod_store.h"
+#include "src/node/runtime/codecs.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "tests/unit/node/runtime/codec_samples.h"
 
 #define BYTES(literal) ((struct bytes){(const uint8_t *)(literal), sizeof(literal) - 1})
 

@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 
 #include "base/text.h"
-#include "cgroup/device_filter.h"
-#include "common/fs.h"
 #include "os/file.h"
+#include "src/node/runtime/cgroup/device_filter.h"
+#include "src/node/runtime/common/fs.h"
 
 static char group[256], below[300], cgroup_path[64];
 

@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "cgroup/device_rules.h"
+#include "src/node/runtime/cgroup/device_rules.h"
 
 static const struct runtime_device given[] = {
     {.path = "/dev/nvidia0", .major = 195, .minor = 0, .mode = 0666},

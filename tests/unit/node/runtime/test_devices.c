@@ -10,13 +10,13 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/arena.h"
-#include "common/fs.h"
-#include "launch/host_devices.h"
 #include "os/file.h"
 #include "pool/child.h"
-#include "rig.h"
 #include "runtime/active_pods.h"
+#include "src/node/runtime/common/arena.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/launch/host_devices.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 static struct runtime_env hook_env[1];

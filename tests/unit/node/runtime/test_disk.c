@@ -14,12 +14,12 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "cgroup/limits.h"
-#include "common/fs.h"
-#include "logs/log_files.h"
-#include "pod/pod_store.h"
-#include "remove_dir.h"
-#include "shim/shim_internal.h"
+#include "src/node/runtime/cgroup/limits.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/logs/log_files.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "src/node/runtime/shim/shim_internal.h"
+#include "tests/unit/node/runtime/remove_dir.h"
 
 static char dir[64];
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "rig.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
+#include "tests/unit/node/runtime/rig.h"
 
 struct talk {
     struct rig *rig;

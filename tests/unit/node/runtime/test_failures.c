@@ -12,10 +12,10 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "remove_dir.h"
-#include "rig.h"
 #include "runtime/health.h"
+#include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/remove_dir.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

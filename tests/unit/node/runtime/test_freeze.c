@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "rig.h"
 #include "runtime/freeze.h"
+#include "tests/unit/node/runtime/rig.h"
 
 #define WRITER "while :; do echo >>/data/log; done"
 

@@ -9,7 +9,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "rig.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/program.h"
-#include "policy/linker_cache.h"
+#include "src/node/runtime/policy/linker_cache.h"
 
 static char cache_path[64];
 

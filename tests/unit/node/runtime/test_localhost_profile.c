@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "rig.h"
+#include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/rig.h"
 
 /* These calls are needed during setup, but the profile must apply only to the container's
  * program. */

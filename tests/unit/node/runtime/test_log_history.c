@@ -8,8 +8,8 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
-#include "rig.h"
+#include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/rig.h"
 
 #define KIB UINT64_C(1024)
 

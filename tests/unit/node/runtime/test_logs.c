@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "rig.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

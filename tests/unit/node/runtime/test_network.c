@@ -15,11 +15,11 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "network/podnet.h"
 #include "os/file.h"
-#include "pod/pod_store.h"
-#include "rig.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/pod/pod_store.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

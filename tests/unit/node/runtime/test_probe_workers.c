@@ -4,11 +4,11 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "exec/probe_worker.h"
-#include "rig.h"
-#include "runtime_internal.h"
+#include "src/node/runtime/exec/probe_worker.h"
+#include "src/node/runtime/runtime_internal.h"
 #include "tcp/parser.h"
 #include "tcp/query.h"
+#include "tests/unit/node/runtime/rig.h"
 
 #define TIMEOUT_S 2
 

@@ -2,7 +2,7 @@
 #include <check.h>
 
 #include "base/array.h"
-#include "policy/redirect.h"
+#include "src/node/runtime/policy/redirect.h"
 
 static const struct redirect_chain start = {
     .url = {.host = "10.0.0.1", .port = 8080, .target = "/a/b?c"}};

@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "rig.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

@@ -12,8 +12,8 @@
 #include <sys/syscall.h>
 
 #include "base/array.h"
-#include "bpf.h"
-#include "seccomp/default_profile.h"
+#include "src/node/runtime/seccomp/default_profile.h"
+#include "tests/unit/node/runtime/bpf.h"
 
 #if defined(__x86_64__)
 #define NATIVE AUDIT_ARCH_X86_64

@@ -10,8 +10,8 @@
 
 #include "base/architecture.h"
 #include "base/array.h"
-#include "bpf.h"
-#include "seccomp/localhost_profile.h"
+#include "src/node/runtime/seccomp/localhost_profile.h"
+#include "tests/unit/node/runtime/bpf.h"
 
 #if defined(__x86_64__)
 #define NATIVE    AUDIT_ARCH_X86_64

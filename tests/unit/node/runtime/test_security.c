@@ -9,9 +9,9 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "os/file.h"
-#include "rig.h"
+#include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 

@@ -11,11 +11,11 @@
 #include <sys/wait.h>
 
 #include "base/text.h"
-#include "common/fs.h"
-#include "remove_dir.h"
 #include "runtime/runtime.h"
-#include "shim/protocol.h"
-#include "shim_client/connect.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/shim/protocol.h"
+#include "src/node/runtime/shim_client/connect.h"
+#include "tests/unit/node/runtime/remove_dir.h"
 
 static char dir[64];
 static pid_t shim;

@@ -8,10 +8,10 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "common/fs.h"
 #include "os/file.h"
-#include "policy/id_ranges.h"
-#include "rig.h"
+#include "src/node/runtime/common/fs.h"
+#include "src/node/runtime/policy/id_ranges.h"
+#include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
 static char host_dir[256];

@@ -1,7 +1,7 @@
 /* Tests the order in which a worker runs its jobs. */
 #include <check.h>
 
-#include "common/worker.h"
+#include "src/node/runtime/common/worker.h"
 
 #define JOBS_COUNT 300
 

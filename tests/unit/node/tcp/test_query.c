@@ -10,7 +10,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "query_internal.h"
+#include "src/node/tcp/query_internal.h"
 #include "tcp/parser.h"
 
 /* ---- The worker, whose result is its PID */

@@ -2,7 +2,7 @@
 #ifndef SHOAL_TESTS_NET_ROGUE_H
 #define SHOAL_TESTS_NET_ROGUE_H
 
-#include "net_fixture.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 static inline int raw_connect(const struct address *to)
 {

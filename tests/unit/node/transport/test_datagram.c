@@ -1,6 +1,6 @@
 /* Tests sealed datagrams over loopback sockets. */
-#include "../../format/seal/key_ring.h"
-#include "net_fixture.h"
+#include "tests/unit/format/seal/key_ring.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 static struct node alice;
 static struct node bob;

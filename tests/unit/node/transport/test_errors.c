@@ -6,8 +6,8 @@
 #include <sched.h>
 #include <sys/ioctl.h>
 
-#include "net_fixture.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 static struct node alice;
 

@@ -5,9 +5,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../format/seal/key_ring.h"
 #include "base/text.h"
-#include "net_fixture.h"
+#include "tests/unit/format/seal/key_ring.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 static struct node alice, bob, carol;
 

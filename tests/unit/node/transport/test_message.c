@@ -1,8 +1,8 @@
 /* Tests stream messages, including connection limits and protocol violations. */
 #include "base/array.h"
 #include "base/text.h"
-#include "privileges.h"
-#include "rogue.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/transport/rogue.h"
 
 static struct node alice;
 static struct node bob;

@@ -5,8 +5,8 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 
-#include "net_fixture.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
+#include "tests/unit/node/transport/net_fixture.h"
 #include "transport/resolve.h"
 
 #define NO_RESPONSE 0xff

@@ -2,7 +2,7 @@
 #include "transport/resolve.h"
 
 #include "base/array.h"
-#include "net_fixture.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 struct response {
     unsigned calls_count;

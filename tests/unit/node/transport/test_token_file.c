@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "net_fixture.h"
+#include "tests/unit/node/transport/net_fixture.h"
 #include "transport/token_file.h"
 
 static char directory[64];

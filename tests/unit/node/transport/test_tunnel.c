@@ -1,7 +1,7 @@
 /* Tests tunnels, including backpressure and half-close. */
-#include "net_fixture.h"
-#include "net_internal.h"
 #include "pool/pool.h"
+#include "src/node/transport/net_internal.h"
+#include "tests/unit/node/transport/net_fixture.h"
 
 #define ECHO_BYTES  ((size_t)64 << 20)
 #define BULK_BYTES  ((size_t)12 << 20)

@@ -1,7 +1,7 @@
 /* Tests watch connections, which carry no data. "Fails without" names the code that a test depends
  * on. */
-#include "../../format/seal/key_ring.h"
-#include "rogue.h"
+#include "tests/unit/format/seal/key_ring.h"
+#include "tests/unit/node/transport/rogue.h"
 
 static struct node alice, bob, carol;
 

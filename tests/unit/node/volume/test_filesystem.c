@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 #include "volume/conversion.h"
 #include "volume/filesystem.h"
 #include "volume/sender.h"

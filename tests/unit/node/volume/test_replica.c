@@ -16,7 +16,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 #include "volume/sender.h"
 #include "volume/trash.h"
 #include "volume/update.h"

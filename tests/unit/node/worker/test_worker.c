@@ -25,7 +25,7 @@
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
-#include "privileges.h"
+#include "tests/lib/privileges.h"
 #include "worker/worker.h"
 
 #define KEY        "the cluster's key"
