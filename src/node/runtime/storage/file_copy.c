@@ -31,6 +31,7 @@
 #define COPY_INDEX_NAME       "index"
 #define COPY_STAGED_NAME      "staged"
 #define COPY_SKIPPED_NAME     "skipped"
+#define COPY_PREVIOUS_NAME    "previous"
 #define COPY_CHUNK_BYTES      ((size_t)1 << 20)
 #define COPY_TEXT_BYTES_MAX   ((size_t)32 << 20)
 #define COPY_DEPTH_MAX        256
@@ -48,6 +49,7 @@ struct copying {
     json_t *kept;       /* Where that was skipped: the hash of the last real copy, or null. */
     const char *from;   /* The directory with the wanted files. */
     uint64_t hashed_bytes;
+    bool has_deleted_previous;
     int volume_fd, state_fd;
     uint32_t uid, gid;
 };
@@ -321,6 +323,53 @@ static void report_kept(const struct copying *copying, const char *directory, co
         buf_printf(list, "%s%s%.200s", list->size_bytes > 0 ? ", " : "", directory, path);
 }
 
+/* The name of a previous version is its inode number and this suffix, which a write changes. */
+static void append_stamp(struct buf *name, const struct stat *status)
+{
+    buf_printf(name, "-%jd-%jd.%ld", (intmax_t)status->st_size, (intmax_t)status->st_mtime,
+               status->st_mtim.tv_nsec);
+}
+
+/* No check can see an open() that has resolved its path and then stalled. A replaced file therefore
+ * keeps a name until the next change of the directory. */
+static int keep_previous(const struct copying *copying, const char *aside, const struct stat *old)
+{
+    buf_auto_t name = BUF_INIT;
+    fd_auto_t fd = open_own_directory(copying, copying->state_fd, COPY_PREVIOUS_NAME, 0700);
+    buf_printf(&name, "%ju", (uintmax_t)old->st_ino);
+    append_stamp(&name, old);
+    return fd < 0 ? -1 : renameat(copying->state_fd, aside, fd, buf_text(&name));
+}
+
+/* Deletes the previous versions that nobody has written, once in a run. */
+static void delete_previous(struct copying *copying)
+{
+    char path[FD_PATH_BYTES_MAX];
+    if (copying->has_deleted_previous)
+        return;
+    copying->has_deleted_previous = true;
+    fd_auto_t parent_fd = openat(copying->state_fd, COPY_PREVIOUS_NAME,
+                                 O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *directory = parent_fd >= 0 ? opendir(fd_path(parent_fd, path)) : NULL;
+    if (directory == NULL)
+        return;
+    const struct dirent *entry = NULL;
+    for (int i = 0; i < 2 * COPY_FILES_MAX && (entry = readdir(directory)) != NULL; i++) {
+        const char *name = entry->d_name;
+        buf_auto_t stamp = BUF_INIT;
+        struct stat status;
+        fd_auto_t fd = openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (fstat(fd, &status) < 0 || S_ISDIR(status.st_mode))
+            continue;
+        append_stamp(&stamp, &status);
+        if (string_equal(name + strcspn(name, "-"), buf_text(&stamp)) && is_at_rest(fd, &status))
+            (void)unlinkat(parent_fd, name, 0);
+        else
+            report_kept(copying, FILE_COPY_STATE_NAME "/" COPY_PREVIOUS_NAME "/", name);
+    }
+    closedir(directory);
+}
+
 /* Removes an outdated copy, or exchanges it for the staged file. Fails with EEXIST if it is in use.
  * A writer can still arrive just before the rename, so the file is checked again afterward, under a
  * name that nothing else deletes. */
@@ -353,7 +402,7 @@ static int displace(const struct copying *copying, const char *path, const struc
         return -1;
     fd_auto_t aside_fd = openat(state_fd, aside, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (is_at_rest(aside_fd, old))
-        return unlinkat(state_fd, aside, 0);
+        return keep_previous(copying, aside, old);
     report_kept(copying, FILE_COPY_STATE_NAME "/", aside);
     return 0;
 }
@@ -455,6 +504,7 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
             continue;
         if (check_canceled(copying, error) < 0)
             return -1;
+        delete_previous(copying);
         if (!is_too_deep(path + strlen(copying->prefix)) && delete_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot delete %.200s", path);
         json_object_del(copying->files, path);
@@ -462,8 +512,10 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
     JSON_OBJECT_FOREACH (path, hash, copying->wanted) {
         if (check_canceled(copying, error) < 0)
             return -1;
-        const bool is_due = !json_equal(hash, json_object_get(earlier, path)) ||
-                            json_object_get(copying->kept, path) != NULL;
+        const bool has_changed = !json_equal(hash, json_object_get(earlier, path));
+        const bool is_due = has_changed || json_object_get(copying->kept, path) != NULL;
+        if (has_changed)
+            delete_previous(copying);
         if (is_due && write_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot write %.200s", path);
         if (is_new_writer)

@@ -730,6 +730,19 @@ START_TEST(a_write_during_the_replacement_is_not_lost)
 }
 END_TEST
 
+START_TEST(a_writer_that_stalls_in_open_loses_nothing)
+{
+    char path[FD_PATH_BYTES_MAX];
+    create_volume();
+    COPY_STEP(1, "late=1 other=1", "");
+    fd_auto_t resolved_fd = open_in_volume("late", O_PATH);
+    COPY_STEP(2, "late=2 other=2", IS("late", "2"));
+    fd_auto_t fd = open(fd_path(resolved_fd, path), O_WRONLY | O_CLOEXEC);
+    ck_assert_int_eq(write(fd, "mine", 4), 4);
+    COPY_STEP(3, "late=2 other=2 new=3", IS(".shoal-files/previous/*", "mine"));
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/volumes");
@@ -759,6 +772,7 @@ static Suite *suite(void)
                         ARRAY_LENGTH(copy_histories));
     tcase_add_test(c, a_file_that_is_open_for_writing_stays);
     tcase_add_test(c, a_write_during_the_replacement_is_not_lost);
+    tcase_add_test(c, a_writer_that_stalls_in_open_loses_nothing);
     suite_add_tcase(s, c);
     return s;
 }
