@@ -235,10 +235,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                            "field is immutable; delete the Service first or use another name");
 }
 
-/* ---- Schema */
-
-static const char *const families[] = {"IPv4", "IPv6", NULL};
-
 /* ---- Columns */
 
 static void fill_address(const json_t *object, struct model_cell *cell)
