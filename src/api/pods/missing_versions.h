@@ -26,7 +26,7 @@ void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struc
 /* Returns the last version of the pod's deleted workload, without its key, or NULL if the pod runs
  * an earlier template. O(deleted workloads). */
 const struct store_object *deleted_pods_find(const struct api *api,
-                                            const struct wire_assignment *assignment);
+                                             const struct wire_assignment *assignment);
 /* Forgets the workloads whose pods have stopped. */
 void deleted_pods_tick(struct api *api);
 

@@ -25,7 +25,8 @@ json_t *pods_present_object(struct api *api, const struct store_object *object)
 static struct presented present_one(struct pod_listing listing,
                                     const struct wire_assignment *assignment)
 {
-    json_auto_t *templates = listing.templates = json_object();
+    json_auto_t *templates = json_object();
+    listing.templates = templates;
     struct model_key key;
     return model_workload_key(assignment->workload_key, &key)
                ? pod_build_assigned(&listing, assignment, &key)

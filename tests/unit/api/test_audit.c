@@ -12,10 +12,10 @@
 #include "model/encoding/json_field.h"
 #include "tests/unit/api/client.h"
 
-#define POLICY       "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
-#define SECRETS      "/api/v1/namespaces/default/secrets"
-#define CONFIGMAPS   "/api/v1/namespaces/default/configmaps"
-#define CANARY       "Y2FuYXJ5"
+#define POLICY     "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
+#define SECRETS    "/api/v1/namespaces/default/secrets"
+#define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
+#define CANARY     "Y2FuYXJ5"
 #define SECRET                                                                                     \
     "{\"kind\":\"Secret\",\"metadata\":{\"name\":\"vault\"},\"data\":{\"word\":\"" CANARY "\"}}"
 

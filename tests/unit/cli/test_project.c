@@ -589,7 +589,8 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
         {.status = 200, .body = tenant_revisions},
         {.request = APPLY "&asEditorOf=default", .status = 200, .body = "{}"},
         NOTHING, /* Pods. */
-        NOTHING, /* Events. */
+        NOTHING, /* Events about mounts. */
+        NOTHING, /* Events about kept files. */
         NOTHING, /* The collection begins. */
         {.status = 200, .body = "{\"items\":[" VERSION("early", 2) "," VERSION("late", 1) "]}"},
         {.status = 200, .body = tenant_revisions},

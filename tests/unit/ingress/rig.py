@@ -102,7 +102,7 @@ def counts(edge):
     while data:
         size, kind, key_size = struct.unpack(">IBH", data[:7])
         assert kind == COUNTS
-        value = data[7 + key_size : 4 + size]
+        value = data[7 + key_size : size]  # Without the last four bytes, which count the queued requests.
         found[data[7 : 7 + key_size].decode()] = struct.unpack(f">{len(value) // 8}Q", value)
         data = data[4 + size :]
     return found

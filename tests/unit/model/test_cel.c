@@ -12,8 +12,8 @@
 #include "model/cel.h"
 #include "tests/unit/model/support.h"
 
-#define DIRECTORY    MANIFESTS "/../cel/"
-#define STEPS        20000000
+#define DIRECTORY MANIFESTS "/../cel/"
+#define STEPS     20000000
 
 static struct cel_budget budget;
 static struct error error;

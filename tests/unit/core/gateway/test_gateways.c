@@ -24,9 +24,9 @@
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
-#define WEB          "backendRefs: [{name: web, port: 80}]"
-#define PARENT       "parentRefs: [{name: g, namespace: infra}]"
-#define OPEN         "port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}"
+#define WEB    "backendRefs: [{name: web, port: 80}]"
+#define PARENT "parentRefs: [{name: g, namespace: infra}]"
+#define OPEN   "port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}"
 
 static struct cluster c;
 static size_t via; /* The peer that takes writes and is read. */

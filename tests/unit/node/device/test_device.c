@@ -18,8 +18,8 @@
 #include "device/shares.h"
 #include "dirtree/dirtree.h"
 
-#define GPU_3B       "/proc/driver/nvidia/gpus/0000:3b:00.0/information"
-#define GPU_0A       "/proc/driver/nvidia/gpus/0000:0a:00.0/information"
+#define GPU_3B "/proc/driver/nvidia/gpus/0000:3b:00.0/information"
+#define GPU_0A "/proc/driver/nvidia/gpus/0000:0a:00.0/information"
 
 static char root[64];
 static struct device_table table;

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
+#include "runtime/root.h"
 #include "src/node/runtime/common/fs.h"
 #include "tests/unit/node/runtime/rig.h"
 
