@@ -9,6 +9,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/backup/backups.h"
 #include "src/agent/certificates/acme_calls.h"
+#include "src/agent/cluster/peer_file.h"
 #include "src/agent/images/loaded_images.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
@@ -115,6 +116,7 @@ static void on_object(struct agent *agent, struct bytes key)
 static void on_node(struct agent *agent, enum effect_table table)
 {
     if (table == EFFECT_TABLE_MEMBER) {
+        peer_file_member_changed(agent);
         network_member_changed(agent);
         services_member_changed(agent);
         ingress_proxy_peers_changed(agent);

@@ -104,12 +104,10 @@ static size_t list_peers(const struct agent *agent, bool wants_dead, size_t coun
     return count;
 }
 
-void peer_file_update(const struct agent *agent)
+static void store_peers(const struct agent *agent)
 {
     char stored[FILE_BYTES_MAX];
     buf_auto_t lines = BUF_INIT;
-    if (!core_has_synchronized(agent->core)) /* The peers are not known yet. */
-        return;
     buf_printf(&lines, "%s\n", agent->cluster_id);
     const size_t live_count = list_peers(agent, false, 0, &lines);
     (void)list_peers(agent, true, live_count, &lines);
@@ -118,6 +116,19 @@ void peer_file_update(const struct agent *agent)
     read_peers(agent, stored);
     if (!string_equal(stored, buf_text(&lines)))
         write_peers(agent, &lines);
+}
+
+void peer_file_update(const struct agent *agent)
+{
+    if (core_has_synchronized(agent->core)) /* Until then, the file may know more. */
+        store_peers(agent);
+}
+
+void peer_file_member_changed(const struct agent *agent)
+{
+    struct address peers[PEER_FILE_PEERS_MAX];
+    if (peer_file_list(agent, peers) == 0)
+        store_peers(agent);
 }
 
 bool agent_has_peers(const char *data_dir)

@@ -23,5 +23,8 @@ size_t peer_file_list(const struct agent *agent,
 void peer_file_load(struct agent *agent);
 /* Updates the file. If that fails, the next call tries again. */
 void peer_file_update(const struct agent *agent);
+/* Records the first peer at once, so that a node that fails soon after a join is not taken for a
+ * cluster of one. */
+void peer_file_member_changed(const struct agent *agent);
 
 #endif
