@@ -106,13 +106,16 @@ class Limits(unittest.TestCase):
 
     def test_requests_are_served_in_order_unless_their_client_leaves(self):
         self.feed(*self.table)
+        for node in range(3):  # The order holds only among proxies that have started and reached the queue.
+            client = self.send(node)
+            self.receive().sendall(OK)
+            self.assertEqual(status(client), 200)
         clients = []
         for index in range(6):
             clients.append(self.send(index % 3, f"/{index}", "Content-Length: 20000\r\n\r\n" + "x" * 20000 if index == 2 else "\r\n"))
+            self.await_load(index % 3, 2 + index // 3, 1 + index // 3, 0)
             time.sleep(0.1)
         first = self.receive("/0")
-        for node in range(3):
-            self.await_load(node, 2, 2, 0)
         clients[1].close()
         clients[2].close()
         self.expect_no_request()
