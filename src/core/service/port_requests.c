@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/patch/patch.h"
@@ -125,4 +126,16 @@ bool services_routes_are_by_tenants(const struct services *services)
             return false;
     }
     return true;
+}
+
+bool services_namespace_has_routes(const struct services *services, const char *namespace_name)
+{
+    for (size_t i = 0; i < services->ingresses.records_count; i++) {
+        const struct ingress_record *record = services->ingresses.records[i];
+        struct model_key key;
+        if (ingress_record_needs_ports(record) && model_key_parse(record->key, &key) &&
+            string_equal(key.namespace_name, namespace_name))
+            return true;
+    }
+    return false;
 }
