@@ -12,7 +12,8 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPIED = ["tests/release/run", "scripts/lib/common.sh", "tests/lib/results.sh", "tests/lib/record.sh"]
 SCRIPTS = ["scripts/deps", "scripts/build-web-image"]
-SLOW = "trap 'exit 130' INT; echo >build-started; while sleep 0.05; do :; done"
+# The loop starts no process, because bash 5.2 can hang if a trapped SIGINT arrives just as it starts one.
+SLOW = "trap 'exit 130' INT; echo >build-started; while :; do :; done"
 PARTS = {
     "x-good": ("1", "echo 'record: 3 rows'; echo '2 passed, 0 failed'"),
     "x-mixed": ("1", "echo FAILED: $PWD/file; echo more; test -e build-fixed; true"),
