@@ -114,7 +114,9 @@ static const struct {
 START_TEST(confinement_checks)
 {
     struct rig_spec spec;
-    rig_script(&rig, &spec, 1, checks[_i].script);
+    char script[512]; /* The log keeps the order of lines only within one stream. */
+    TEXT_FORMAT(script, "exec 2>&1; %s", checks[_i].script);
+    rig_script(&rig, &spec, 1, script);
     run_as(checks[_i].profile, &spec);
     rig_start(&rig, &spec);
     rig_wait_terminated(&rig, 1);
