@@ -12,21 +12,24 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
+import costs
 import images
+import lived_in
 import rack
-from client import Rejected, until
-from kube import Kubernetes, Shoal
+from client import CLIENTS, Rejected, in_parallel, until
+from kube import QPS, Kubernetes, Shoal
 from nomad import DRIVER, Nomad
 from rack import PATIENCE
 
 PODS, JOBS, OBJECTS = (int(os.environ.get('BENCH_' + name, usual)) for name, usual in (('PODS', 100), ('JOBS', 200), ('OBJECTS', 5000)))
-CLIENTS = 8
 VALUE = 'x' * 200
 NAME = sys.argv[1]
 system = {'shoal': Shoal, 'kubernetes': Kubernetes, 'nomad': Nomad}[NAME]()
 serial = itertools.count(1)
-STARTED = time.time()
+LIVED_IN = 'lived-in' in sys.argv
+other_processes = 0  # Those in the pods of the lived-in state.
 
 
 def remark(text):
@@ -36,7 +39,7 @@ def remark(text):
 def report(measure, values):
     def text(value):
         return f'{value:.0f}' if value >= 1000 else f'{value:.4g}'
-    print(f'{NAME}.{measure}', *(text(pick(values)) for pick in (statistics.median, min, max)), sep='\t', flush=True)
+    print(f'{NAME}.{"lived_in_" * LIVED_IN}{measure}', *(text(pick(values)) for pick in (statistics.median, min, max)), sep='\t', flush=True)
 
 
 def report_all(series):
@@ -67,16 +70,6 @@ def calm(seconds=6):
             return
 
 
-def in_parallel(work, names):
-    """Calls work(connection, name) for each name, over CLIENTS connections."""
-    def share(first):
-        with system.connect() as connection:
-            for name in names[first::CLIENTS]:
-                work(connection, name)
-    with ThreadPoolExecutor(CLIENTS) as pool:
-        list(pool.map(share, range(CLIENTS)))
-
-
 def ready(pods, app):
     return [pod for pod in pods if pod.app == app and pod.ready]
 
@@ -95,7 +88,7 @@ def stop(pods, app):
     begun = time.time()
     system.remove(app)
     pods.wait(lambda rows: not any(pod.app == app for pod in rows), 180 * PATIENCE, 'the pods are gone')
-    until(lambda: not rack.workload_processes(system.workers), 60 * PATIENCE, 'their processes are gone', 0.05)
+    until(lambda: rack.workload_processes(system.workers) <= other_processes, 60 * PATIENCE, 'their processes are gone', 0.05)
     took = time.time() - begun
     calm()
     return took
@@ -153,9 +146,24 @@ def measure_up():
     await_nodes()
     with system.watch_pods() as pods:
         app, _, _ = start(pods, 1)
-        report('up_to_first_pod_s', [time.time() - begun])
+        if not LIVED_IN:
+            report('up_to_first_pod_s', [time.time() - begun])
         check_page(pods, app)
         stop(pods, app)
+
+
+def measure_lived_in():
+    global other_processes
+    lived_in.create(system, remark)
+    calm(15)
+    other_processes = rack.workload_processes(system.workers)
+    # As in fill_and_list, Kubernetes responds from its cache.
+    report('list_deployments_ms', time_list(lived_in.path('deployments') + '?resourceVersion=0' * (NAME == 'kubernetes'), lived_in.APPS))
+
+
+def measure_cost(name):
+    for figure in costs.measure(system, name):
+        report(*figure)
 
 
 def measure_idle():
@@ -201,7 +209,7 @@ def measure_jobs():
         names = [f'{prefix}{number}' for number in range(JOBS)]
         with system.watch_jobs() as complete:
             used, begun = cpu(), time.time()
-            in_parallel(system.submit_job, names)
+            in_parallel(system.connect, system.submit_job, names)
             ended = complete.wait(lambda rows: sum(name.startswith(prefix) for name in rows) == JOBS, (60 + JOBS) * PATIENCE, 'all Jobs are complete')
         for values, figure in zip(series.values(), (ended - begun, cpu() - used)):
             values.append(figure)
@@ -267,8 +275,7 @@ def writes_a_second(clients, seconds=1):
 
 
 def measure_api():
-    # For 30 s after a node joins, each write to Shoal takes another round trip (proto/commits.md 2).
-    time.sleep(max(0, STARTED + 35 - time.time()))
+    rack.await_stable_membership()
     with system.connect() as connection:
         stale = system.write_object(connection, 'one', 'first')
         system.write_object(connection, 'one', VALUE, stale)
@@ -285,7 +292,7 @@ def measure_api():
                 raise
     report('get_ms', times)
     for clients in (1, CLIENTS):
-        report(f'conditional_writes_{clients}_clients_per_s', [writes_a_second(clients) for _ in trials(9, 12)])
+        report(f'conditional_writes_{clients}_clients_per_s', [writes_a_second(clients) for _ in trials(5, 8)])
     calm()
     report('watch_ms', watch_delays(system.node, 0.03))
     report('watch_in_a_burst_ms', watch_delays(system.node, 0.002))
@@ -295,7 +302,7 @@ def measure_api():
 
 def fill_and_list(what, make, path):
     begun = time.time()
-    in_parallel(make, [f'many-{number}' for number in range(OBJECTS)])
+    in_parallel(system.connect, make, [f'many-{number}' for number in range(OBJECTS)])
     report(f'create_{what}_per_s', [OBJECTS / (time.time() - begun)])
     calm()
     report(f'list_{OBJECTS}_{what}_ms', time_list(path, OBJECTS))
@@ -323,36 +330,42 @@ def measure_hold():
 
 # The order matters: api, list and pods do not delete their objects. Only some systems lose nodes, and that
 # slows their writes for a while, so api comes first.
-MEASURES = {'idle': measure_idle, 'apply1': lambda: measure_apply(1, 9, 10), 'apply10': lambda: measure_apply(10, 5, 12),
-            'apply100': lambda: measure_apply(PODS, 3, 60, with_weight=True), 'roll': measure_roll, 'jobs': measure_jobs,
-            'api': measure_api, 'death': measure_death, 'list': measure_list, 'pods': measure_pods, 'hold': measure_hold}
+USUAL = {'idle': measure_idle, 'apply1': lambda: measure_apply(1, 9, 10), 'apply10': lambda: measure_apply(10, 5, 12),
+         'apply100': lambda: measure_apply(PODS, 3, 60, with_weight=True), 'roll': measure_roll, 'jobs': measure_jobs,
+         'api': measure_api, 'death': measure_death, 'list': measure_list, 'pods': measure_pods}
+USUAL_LIVED_IN = {'idle', 'apply1', 'apply10', 'api'}
+MEASURES = {'up': measure_up, 'lived-in': measure_lived_in, **USUAL, **{name: partial(measure_cost, name) for name in costs.MEASURES},
+            'hold': measure_hold}
 
 
 def main():
     begun = time.time()
-    wanted = sys.argv[2:] or set(MEASURES) - {'hold'} - ({'death'} if NAME == 'kubernetes' else set())
+    wanted = set(sys.argv[2:])
+    if wanted <= {'lived-in'}:
+        wanted |= USUAL_LIVED_IN if LIVED_IN else set(USUAL) - ({'death'} if NAME == 'kubernetes' else set())
     shutil.copy(rack.HERE / 'boot.sh', rack.SHARED)
-    settings = {'SHOAL_AGENT_FLAGS': os.environ.get('SHOAL_AGENT_FLAGS', ''), 'KUBE_QPS': os.environ.get('KUBE_QPS', ''), 'NOMAD_DRIVER': DRIVER}
+    settings = {'SHOAL_AGENT_FLAGS': os.environ.get('SHOAL_AGENT_FLAGS', ''), 'KUBE_QPS': QPS, 'NOMAD_DRIVER': DRIVER}
     (rack.SHARED / 'settings').write_text(''.join(f'{name}={shlex.quote(value)}\n' for name, value in settings.items()))
     images.write_web(rack.SHARED / 'web.tar', rack.find('busybox'))
     remark(system.prepare())
     remark(f'{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} before the start')
-    took = {}
-    for name, measure in {'up': measure_up, **MEASURES}.items():
+    took, status = {}, 0
+    for name, measure in MEASURES.items():
         if name == 'up' or name in wanted:
             since = time.time()
             try:
                 measure()
             except Exception as error:
-                # Leftover pods would distort the remaining measurements.
-                remark(f'FAILED in {name}, skipping the rest: {error!r}')
+                remark(f'FAILED in {name}: {error!r}')
                 for machine in system.roles:
                     tail = (rack.RUN / 'machines' / machine / 'log/boot.log').read_text(errors='replace').splitlines()[-8:]
                     print(*(f'{machine}: {line[:300]}' for line in tail), sep='\n', file=sys.stderr)
-                return 1
+                status = 1
+                if name not in costs.MEASURES:
+                    break  # Leftover pods would distort the remaining measurements.
             took[name] = time.time() - since
     remark(f'took {time.time() - begun:.0f} s: ' + ', '.join(f'{name} {seconds:.0f}' for name, seconds in took.items()))
-    return 0
+    return status
 
 
 if __name__ == '__main__':

@@ -48,7 +48,7 @@ like_a_distribution() {
     mount --make-rshared /
 }
 
-shoal_member() {
+shoal_agent() {
     local -a join=()
     if [[ $MACHINE != m2 ]]; then
         until [[ -s $shared/token ]]; do sleep 0.01; done
@@ -56,8 +56,15 @@ shoal_member() {
         join=(--join 10.77.0.12 --token-file /etc/shoal/token)
     fi
     # shellcheck disable=SC2086
-    start shoal agent --name "$MACHINE" "${join[@]}" $SHOAL_AGENT_FLAGS
-    until shoal status >/dev/null 2>&1; do sleep 0.01; done
+    start shoal agent --name "$MACHINE" "${join[@]}" $SHOAL_AGENT_FLAGS "$@"
+}
+
+# Images would count as traffic of the join.
+shoal_joiner() { shoal_agent --prefetch-budget 0; }
+
+shoal_member() {
+    shoal_agent
+    until shoal get namespace default >/dev/null 2>&1; do sleep 0.01; done
     if [[ $MACHINE == m2 && ! -s $shared/token ]]; then
         shoal token >"$shared/token.new"
         mv "$shared/token.new" "$shared/token"

@@ -4,7 +4,9 @@ import socket
 import ssl
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
+CLIENTS = 8
 _tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 _tls.check_hostname = False  # The server is a machine that this run created.
 _tls.verify_mode = ssl.CERT_NONE
@@ -17,9 +19,15 @@ class Rejected(Exception):
 
 
 class Connection:
-    def __init__(self, host, port, token=None, timeout=120):
-        self.socket = socket.create_connection((host, port), timeout=5)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, host, port=None, token=None, timeout=120):
+        """Without a port, `host` is the path of a Unix socket."""
+        if port:
+            self.socket = socket.create_connection((host, port), timeout=5)
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        else:
+            self.socket = socket.socket(socket.AF_UNIX)
+            self.socket.connect(host)
+            host, port = 'localhost', 80
         self.socket.settimeout(timeout)
         if token:
             self.socket = _tls.wrap_socket(self.socket)
@@ -41,7 +49,7 @@ class Connection:
         self.socket.close()
 
     def send(self, method, path, body=None, kind='application/json'):
-        data = b'' if body is None else json.dumps(body).encode()
+        data = b'' if body is None else json.dumps(body, separators=(',', ':')).encode()
         more = '' if body is None else f'Content-Type: {kind}\r\nContent-Length: {len(data)}\r\n'
         self.socket.sendall(f'{method} {path} HTTP/1.1\r\n{self.head}{more}\r\n'.encode() + data)
         self.asked = f'{method} {path}'
@@ -147,6 +155,16 @@ class Table:
                 return self.changed_at
             raise TimeoutError(f'{what}: ' + (f'the event stream failed: {self.failure}' if self.failure else
                                               f'timed out after {seconds:.0f} s; {len(self.rows)} rows, such as {list(self.rows.values())[:3]}'))
+
+
+def in_parallel(connect, work, names, clients=CLIENTS):
+    """Calls work(connection, name) for each name, over several connections."""
+    def share(first):
+        with connect() as connection:
+            for name in names[first::clients]:
+                work(connection, name)
+    with ThreadPoolExecutor(clients) as pool:
+        list(pool.map(share, range(clients)))
 
 
 def until(attempt, seconds, what, pause=0.02):

@@ -15,9 +15,11 @@ DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments'
 JOBS = '/apis/batch/v1/namespaces/default/jobs'
 WITH_PODS = {'apiVersion': 'v1', 'kind': 'DeleteOptions', 'propagationPolicy': 'Background'}
 WATCH = '?watch=1&timeoutSeconds=3600'
+MERGE = 'application/merge-patch+json'
+QPS = os.environ.get('KUBE_QPS', '10000')
 
 
-def _is(thing, condition):
+def has_condition(thing, condition):
     return any(one['type'] == condition and one['status'] == 'True' for one in thing.get('status', {}).get('conditions') or [])
 
 
@@ -25,13 +27,14 @@ def _resume(event):
     return '&resourceVersion=' + event['object']['metadata']['resourceVersion']
 
 
-def _pod_spec(command, version=1, **more):
+def pod_spec(command, version=1, cpu='10m', **more):
     return {'containers': [{'name': 'main', 'image': images.WEB % version, 'imagePullPolicy': 'IfNotPresent', 'command': command,
-                            'resources': {'requests': {'cpu': '10m', 'memory': '16Mi'}, 'limits': {'memory': '32Mi'}}}], **more}
+                            'resources': {'requests': {'cpu': cpu, 'memory': '16Mi'}, 'limits': {'memory': '32Mi'}}}], **more}
 
 
 class KubeApi:
     other_node = None
+    copies_jobs = False
     objects_path = CORE + '/configmaps'
     pods_path = CORE + '/pods'
 
@@ -44,26 +47,26 @@ class KubeApi:
 
     def ready_nodes(self):
         nodes = self.ask('GET', '/api/v1/nodes')['items']
-        return {node['metadata']['name'] for node in nodes if _is(node, 'Ready') and not node.get('spec', {}).get('taints')}
+        return {node['metadata']['name'] for node in nodes if has_condition(node, 'Ready') and not node.get('spec', {}).get('taints')}
 
-    def watch_pods(self):
+    def watch_pods(self, path=pods_path, query=''):
         def digest(event):
             pod = event['object']
             meta, status = pod['metadata'], pod.get('status', {})
-            ready = _is(pod, 'Ready') and not meta.get('deletionTimestamp')
+            ready = has_condition(pod, 'Ready') and not meta.get('deletionTimestamp')
             yield meta['uid'], None if event['type'] == 'DELETED' else Pod(
                 (meta['uid'], pod['spec']['containers'][0]['image']), meta.get('labels', {}).get('app'), pod['spec'].get('nodeName'),
                 ready, f'{status.get("podIP")}:8080')
-        return Table(self.connect, self.pods_path + WATCH, digest, _resume)
+        return Table(self.connect, path + WATCH + query, digest, _resume)
 
     def deploy(self, app, count, version=1, one_by_one=False, exists=False):
         spec = {'replicas': count, 'selector': {'matchLabels': {'app': app}},
-                'template': {'metadata': {'labels': {'app': app}}, 'spec': _pod_spec(images.server_command(), version)}}
+                'template': {'metadata': {'labels': {'app': app}}, 'spec': pod_spec(images.server_command(), version)}}
         if one_by_one:
             spec['strategy'] = {'type': 'RollingUpdate', 'rollingUpdate': {'maxSurge': 1, 'maxUnavailable': 0}}
         body = {'apiVersion': 'apps/v1', 'kind': 'Deployment', 'metadata': {'name': app}, 'spec': spec}
         if exists:
-            self.ask('PATCH', f'{DEPLOYMENTS}/{app}', {'spec': spec}, 'application/merge-patch+json')
+            self.ask('PATCH', f'{DEPLOYMENTS}/{app}', {'spec': spec}, MERGE)
         else:
             self.ask('POST', DEPLOYMENTS, body)
 
@@ -74,16 +77,16 @@ class KubeApi:
     def remove(self, app):
         self.ask('DELETE', f'{DEPLOYMENTS}/{app}', WITH_PODS)
 
-    def watch_jobs(self):
+    def watch_jobs(self, path=JOBS):
         """The rows are the names of the completed Jobs."""
         def digest(event):
             name = event['object']['metadata']['name']
-            yield name, name if event['type'] != 'DELETED' and _is(event['object'], 'Complete') else None
-        return Table(self.connect, JOBS + WATCH, digest, _resume)
+            yield name, name if event['type'] != 'DELETED' and has_condition(event['object'], 'Complete') else None
+        return Table(self.connect, path + WATCH, digest, _resume)
 
     def submit_job(self, connection, name):
         connection.raw('POST', JOBS, {'apiVersion': 'batch/v1', 'kind': 'Job', 'metadata': {'name': name}, 'spec': {
-            'template': {'spec': _pod_spec(['/bin/busybox', 'true'], restartPolicy='Never')}}})
+            'template': {'spec': pod_spec(['/bin/busybox', 'true'], restartPolicy='Never')}}})
 
     def remove_jobs(self, _names):
         self.ask('DELETE', JOBS, WITH_PODS)
@@ -111,7 +114,7 @@ class KubeApi:
 
     def make_waiting_pod(self, connection, name):
         connection.raw('POST', self.pods_path, {'apiVersion': 'v1', 'kind': 'Pod', 'metadata': {'name': name},
-                                                'spec': _pod_spec(images.server_command(), **self.nowhere)})
+                                                'spec': pod_spec(images.server_command(), **self.nowhere)})
 
     @staticmethod
     def items(response):
@@ -141,6 +144,8 @@ class Kubernetes(KubeApi):
     roles = {'m1': 'kubernetes_server', **dict.fromkeys(rack.WORKERS, 'kubernetes_worker')}
     # Otherwise, the scheduler would spend minutes marking each pod as unschedulable.
     nowhere = {'schedulerName': 'nobody'}
+    # It would need more than an hour to run the Jobs of the lived-in state.
+    copies_jobs = True
 
     def prepare(self):
         rack.install('m1', ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
@@ -162,7 +167,7 @@ class Kubernetes(KubeApi):
                 f'users: [{{name: u, user: {{token: "{token}"}}}}]\n')
         self.token = tokens['admin']
         return '; '.join([rack.version(program, '--version') for program in ('kubelet', 'etcd', 'containerd', 'runc')] +
-                         ['request limits: ' + os.environ.get('KUBE_QPS', 'the defaults')])
+                         ['client rate limits: ' + (QPS or 'the defaults')])
 
     def open(self):
         # Pods cannot be created until this service account exists.

@@ -1,7 +1,8 @@
-"""Starts, stops and measures the four machines of a run. m1 runs the servers, and m2 to m4 are workers."""
+"""Starts, stops and measures the machines of a run. m1 runs the servers, and m2 to m4 are workers."""
 import os
 import shutil
 import subprocess
+import time
 from collections import Counter
 from pathlib import Path
 
@@ -55,6 +56,11 @@ def boot(name, role):
                          stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
 
+def await_stable_membership():
+    """For 30 s after a node joins, each write to Shoal takes another round trip (proto/commits.md 2)."""
+    time.sleep(max(0, max(path.stat().st_mtime for path in SHARED.glob('booted-*')) + 32 - time.time()))
+
+
 def booted(name):
     return (SHARED / f'booted-{name}').exists()
 
@@ -93,6 +99,16 @@ def _processes(name):
                 yield pid, os.path.basename(os.readlink(f'/proc/{pid}/exe')).removesuffix(' (deleted)')
             except OSError:
                 pass
+
+
+def agent_pid(name):
+    """Returns the PID of the Shoal agent that boot.sh started, or None."""
+    for pid, program in _processes(name):
+        if program == 'shoal' and b'\0agent\0' in Path(f'/proc/{pid}/cmdline').read_bytes():
+            parent = Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()[1]
+            if Path(f'/proc/{parent}/comm').read_text() == 'bash\n':
+                return int(pid)
+    return None
 
 
 def workload_processes(names):

@@ -13,6 +13,7 @@ ROOT = HERE.parents[2]
 SYSTEMS = {'shoal': 'Shoal', 'kubernetes': 'Kubernetes', 'nomad': 'Nomad'}
 COLORS = {'shoal': '#0b7285', 'kubernetes': '#868e96', 'nomad': '#c2a878'}
 
+# The README also shows every row that Shoal loses.
 Row = namedtuple('Row', 'name title unit in_readme')
 ROWS = [
     Row('apply_1_s', 'Start 1 pod', 's', True),
@@ -24,13 +25,24 @@ ROWS = [
     Row('up_to_first_pod_s', 'Start a cluster and its first pod', 's', False),
     Row('idle_pss_worker_mb', 'Idle memory (PSS) per worker', 'MB', True),
     Row('idle_pss_cluster_mb', 'Idle memory (PSS) of the cluster', 'MB', True),
-    Row('get_ms', 'Get one object', 'ms', False),
-    Row('list_5000_objects_ms', 'List 5,000 small objects', 'ms', False),
+    Row('get_ms', 'Get one object', 'ms', True),
+    Row('list_100_running_pods_ms', 'List 100 running pods', 'ms', False),
+    Row('list_5000_objects_ms', 'List 5,000 small objects', 'ms', True),
     Row('list_5000_waiting_pods_ms', 'List 5,000 pending pods', 'ms', False),
     Row('conditional_writes_1_clients_per_s', 'Conditional writes, 1 client', 'per second', False),
     Row('conditional_writes_8_clients_per_s', 'Conditional writes, 8 clients', 'per second', True),
     Row('watch_ms', 'Watch latency', 'ms', False),
     Row('watch_in_a_burst_ms', 'Watch latency during a burst of writes', 'ms', True),
+    Row('lived_in_apply_1_s', 'Lived-in: start 1 pod', 's', True),
+    Row('lived_in_apply_10_s', 'Lived-in: start 10 pods', 's', False),
+    Row('lived_in_idle_pss_worker_mb', 'Lived-in: memory (PSS) per worker', 'MB', False),
+    Row('lived_in_idle_pss_cluster_mb', 'Lived-in: memory (PSS) of the cluster', 'MB', True),
+    Row('lived_in_idle_cpu_cluster_percent', 'Lived-in: idle CPU usage of the cluster', 'percent of a core', False),
+    Row('lived_in_get_ms', 'Lived-in: get one object', 'ms', False),
+    Row('lived_in_list_deployments_ms', 'Lived-in: list 2,000 Deployments', 'ms', True),
+    Row('lived_in_conditional_writes_1_clients_per_s', 'Lived-in: conditional writes, 1 client', 'per second', False),
+    Row('lived_in_conditional_writes_8_clients_per_s', 'Lived-in: conditional writes, 8 clients', 'per second', True),
+    Row('lived_in_watch_ms', 'Lived-in: watch latency', 'ms', False),
 ]
 
 
@@ -94,10 +106,11 @@ def with_table(path, text):
 
 def main():
     medians = read_medians()
+    rows = [row for row in ROWS if ('shoal', row.name) in medians]
     readme, page = ROOT / 'README.md', ROOT / 'docs/benchmarks.md'
-    wanted = {readme: with_table(readme, table(medians, [row for row in ROWS if row.in_readme])),
-              page: with_table(page, table(medians, ROWS)),
-              ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in ROWS if row.unit == 's'])}
+    wanted = {readme: with_table(readme, table(medians, [row for row in rows if row.in_readme or advantage(medians, row) < 1])),
+              page: with_table(page, table(medians, rows)),
+              ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in rows if row.unit == 's'])}
     outdated = [path for path, text in wanted.items() if not path.exists() or path.read_text() != text]
     if sys.argv[1:] == ['--check'] and outdated:
         sys.exit(f'{outdated[0].relative_to(ROOT)} does not show results.tsv: run python3 tests/bench/peers/report.py')

@@ -3,6 +3,8 @@
 #   run.sh [shoal|kubernetes|nomad]... [MEASUREMENT...]      the default is all systems and the usual measurements
 # Prints "name<TAB>median<TAB>min<TAB>max" for each result. Lines that start with # are comments.
 # Measurements: up idle apply1 apply10 apply100 roll jobs death api list pods hold
+# With the word lived-in, the cluster first gets the lived-in state. Nomad has none.
+# Only for Shoal, and only if named: cost-start cost-status cost-write cost-heal cost-join
 # Environment:
 #   SHOAL_BIN          the binary to test [the release build]
 #   SHOAL_MACHINES     the directory for the machines' disks [/var/tmp/shoal-peers]
@@ -11,10 +13,14 @@
 #   BENCH_TRIALS       the maximum number of trials of each measurement
 #   BENCH_PATIENCE     a multiplier for all timeouts and time budgets [1]
 #   BENCH_PODS, BENCH_JOBS, BENCH_OBJECTS    smaller sizes for a short run [100, 200, 5000]
+#   BENCH_SCALE        a multiplier for the size of the lived-in state [1]
+#   BENCH_SCALE_JOBS   a further multiplier for its finished Jobs [1]
+#   BENCH_POD_NODE     the worker that runs all of its pods [any]
+#   BENCH_PERF         a directory that receives a profile of the agents for each cost
 #   BENCH_LOGS         a directory that receives the logs of all machines
 #   SHOAL_MEMBERS      the number of Shoal nodes, 3 or 4 [3]
 #   SHOAL_AGENT_FLAGS  extra options for each agent
-#   KUBE_QPS           the API rate limit of the controller manager [20], the scheduler and the kubelet [50]
+#   KUBE_QPS           the rate limit of the controller manager, scheduler and kubelet; empty for their defaults [10000]
 #   NOMAD_DRIVER       docker, exec or raw_exec [docker]
 set -euo pipefail
 here=$(cd -- "$(dirname -- "$0")" && pwd)
@@ -60,7 +66,7 @@ if [[ ${1:-} == --one ]]; then
     source "$here/../../../scripts/lib/common.sh"
     source "$SHOAL_ROOT/scripts/lib/machines.sh"
     machines_begin "$2"
-    machines_make 4
+    if [[ $* == *cost-join* ]]; then machines_make 6; else machines_make 4; fi
     export MACHINES_RUN MACHINES_DIR SHOAL_BIN
     status=0
     setpriv --pdeathsig KILL nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n python3 "$here/bench.py" "${@:2}" &
@@ -81,6 +87,7 @@ for word in "$@"; do
     case $word in
     shoal | kubernetes | nomad) systems+=("$word") ;;
     up | idle | apply1 | apply10 | apply100 | roll | jobs | death | api | list | pods | hold) measures+=("$word") ;;
+    lived-in | cost-start | cost-status | cost-write | cost-heal | cost-join) measures+=("$word") ;;
     *) echo "unknown system or measurement: $word (try --help)" >&2; exit 2 ;;
     esac
 done
@@ -88,10 +95,15 @@ done
 status=0 child=''
 trap 'rmdir -- "${hierarchies[@]/%//$subtree}" 2>/dev/null || true' EXIT
 trap 'kill -TERM "$child" 2>/dev/null; wait; exit 130' TERM HUP INT
-for system in "${systems[@]}"; do
-    setpriv --pdeathsig TERM unshare --mount --propagation private bash "$here/run.sh" --one "$system" "${measures[@]}" &
+run_one() {
+    [[ $* != nomad*lived-in* && ($1 == shoal || $* != *cost-*) ]] || return 0
+    setpriv --pdeathsig TERM unshare --mount --propagation private bash "$here/run.sh" --one "$@" &
     child=$!
     wait "$child" || status=1
+}
+for system in "${systems[@]}"; do
+    run_one "$system" "${measures[@]}"
+    ((${#measures[@]})) || run_one "$system" lived-in
 done
 echo "# all: $SECONDS s"
 exit "$status"
