@@ -40,9 +40,9 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
     expect_equal "members" 5 "$(members_not_dead m5)"
     cluster_await_members m5 5
     await_ready m1 10
-    # Secrets are sealed only with the newest key. Versions that older keys sealed are shown undecrypted.
-    expect_equal "versions of a Secret" "b3Blbi1zZXNhbWU= ! ! !" "$(machine_exec m4 shoal admin history secret db -o json |
-        jq -r '[.items[].object.data.password | sub("^!.*"; "!")] | join(" ")')"
+    # Secrets are sealed only with the newest key. The versions that older keys sealed are gone.
+    expect_equal "versions of a Secret" b3Blbi1zZXNhbWU= "$(machine_exec m4 shoal admin history secret db -o json |
+        jq -r '[.items[].object.data.password] | join(" ")')"
     machine_exec m1 shoal delete deployment/web secret/db
 }
 

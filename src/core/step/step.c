@@ -30,6 +30,7 @@
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
 #include "store/archive.h"
+#include "store/lineage.h"
 
 /* Memory limit for decoding one received message. It is far above what a message within the limits
  * of proto/gossip.toml needs. */
@@ -37,9 +38,19 @@
 
 _Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
 
+/* Controllers search earlier versions for pod templates, run-once permits and undone moves of
+ * volumes. Nodes also keep the images that earlier templates name. */
+static bool needs_earlier_bodies(const char *key)
+{
+    static const bool is_searched[MODEL_KINDS_COUNT] = {
+        [MODEL_KIND_JOBPROGRESS] = true, [MODEL_KIND_VOLUMEBINDING] = true};
+    const struct model_kind_info *kind = model_key_kind(key);
+    return kind != NULL && (kind->pod_keys != NULL || is_searched[kind->kind]);
+}
+
 static struct store *new_store(const struct core_config *config)
 {
-    const struct store_config store = {
+    const struct store_config limits = {
         .node = config->self.node,
         .generation = config->self.generation,
         .schema = config->self.schema,
@@ -50,7 +61,9 @@ static struct store *new_store(const struct core_config *config)
         .seed = hash64_pair(config->seed, 5),
         .shared = config->shared,
     };
-    return store_new(&store);
+    struct store *store = store_new(&limits);
+    store_limit_history(store, needs_earlier_bodies);
+    return store;
 }
 
 static struct control *new_control(const struct core_config *config)

@@ -7,8 +7,18 @@
 /* Enough for some 3,000 typical workloads. */
 #define MEMOS_BYTES_MAX ((size_t)16 << 20)
 
+static void free_versions(struct version **list)
+{
+    while (*list != NULL) {
+        struct version *next = (*list)->next;
+        object_version_free(*list);
+        *list = next;
+    }
+}
+
 void store_trim_memos(struct store *store)
 {
+    free_versions(&store->dropped_bodies);
     memo_pool_trim(&store->memos, MEMOS_BYTES_MAX);
 }
 
@@ -20,11 +30,7 @@ void store_free_replaced(struct store *store)
     for (size_t i = 0; i < store->old_statuses_count; i++)
         intern_release(store->config.shared, store->old_statuses[i]);
     store->old_statuses_count = 0;
-    while (store->retired_versions != NULL) {
-        struct version *next = store->retired_versions->next;
-        object_version_free(store->retired_versions);
-        store->retired_versions = next;
-    }
+    free_versions(&store->retired_versions);
 }
 
 void store_begin(struct store *store)

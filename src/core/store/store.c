@@ -44,6 +44,7 @@ void store_free(struct store *store)
 {
     if (store == NULL)
         return;
+    store_trim_memos(store);
     store_free_replaced(store);
     entries_fini(store);
     serials_fini(store);

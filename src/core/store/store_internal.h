@@ -187,7 +187,8 @@ struct set_aside {
 
 struct store {
     struct store_config config;
-    size_t cluster_objects_max; /* Set by `store_limit_writes`. */
+    bool (*needs_bodies)(const char *key); /* See `store_limit_history`. NULL keeps them all. */
+    size_t cluster_objects_max;            /* Set by `store_limit_writes`. */
     struct hlc hlc;
     uint64_t precedence_max; /* Of all versions that were merged since the start. */
     struct store_clock clock;
@@ -245,6 +246,9 @@ struct store {
     /* Replaced data, freed only by the next change, because callers may write a record that they
      * just read. */
     struct version *retired_versions;
+    /* Those of `entry_drop_body`. A controller may read the version that it has replaced until its
+     * step ends, so only `store_trim_memos` frees them. */
+    struct version *dropped_bodies;
     struct bytes *old_blobs;
     size_t old_blobs_count, old_blobs_capacity;
     const struct status **old_statuses;

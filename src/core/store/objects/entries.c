@@ -232,13 +232,12 @@ struct version *object_version_new(struct store *store, const struct wire_object
     return version;
 }
 
-void object_version_encode(const struct version *version, struct buf *out)
+/* The result points into `version`. */
+static struct wire_object record_of(const struct version *version)
 {
     const struct store_object *view = &version->view;
-    if (version->whole) {
-        buf_append(out, version->data, version->encoded_bytes);
-        return;
-    }
+    if (version->whole)
+        return decode_whole(version);
     struct wire_object object = {
         .key = {(const uint8_t *)view->key, strlen(view->key)},
         .version = view->version,
@@ -259,6 +258,12 @@ void object_version_encode(const struct version *version, struct buf *out)
         .namespace_uid = {version->namespace_uid, version->has_namespace ? 16 : 0},
     };
     memcpy(object.uid, view->uid, sizeof(object.uid));
+    return object;
+}
+
+void object_version_encode(const struct version *version, struct buf *out)
+{
+    const struct wire_object object = record_of(version);
     wire_object_encode(&object, out);
 }
 
@@ -451,6 +456,22 @@ void entry_truncate(struct store *store, uint32_t id, struct version *first_drop
         persist_discard(store, first_dropped);
         first_dropped = next;
     }
+}
+
+void entry_drop_body(struct store *store, struct version **link)
+{
+    struct version *full = *link;
+    struct wire_object object = record_of(full);
+    object.body.size_bytes = 0;
+    *link = object_version_new(store, &object);
+    (*link)->next = full->next;
+    const uint32_t freed_bytes = full->encoded_bytes - (*link)->encoded_bytes;
+    store->versions_bytes -= freed_bytes;
+    budgets_count(store, full->view.key, SHARE_BYTES, -(int64_t)freed_bytes);
+    persist_history(store, *link);
+    full->retired = true;
+    full->next = store->dropped_bodies;
+    store->dropped_bodies = full;
 }
 
 void entry_put(const struct store *store, uint32_t id, struct buf *out)

@@ -88,6 +88,8 @@ void entry_link(struct store *store, uint32_t id, struct version *version);
 /* Discards `first_dropped`, which may be NULL, and all older versions. If it is the entry's head,
  * detach the entry first. */
 void entry_truncate(struct store *store, uint32_t id, struct version *first_dropped);
+/* Replaces `*link`, which is not a head, with a copy that has no body, also on disk. */
+void entry_drop_body(struct store *store, struct version **link);
 
 /* Appends the entry's newest version as a message. */
 void entry_put(const struct store *store, uint32_t id, struct buf *out);
@@ -146,6 +148,7 @@ void persist_put_u64(uint8_t out[static 8], uint64_t value);
 /* Returns the key's version in the OBJECT table: the current version, the newest tombstone, or
  * NULL. */
 struct version *persist_primary(const struct store *store, const char *key);
+void persist_history(struct store *store, struct version *version);
 /* Schedules a version to be freed, and deletes it from disk if it is in the HISTORY table. */
 void persist_discard(struct store *store, struct version *version);
 /* Queues the disk writes for a change of `key`. `before` was its `persist_primary` version. `added`

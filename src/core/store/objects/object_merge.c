@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "src/core/store/objects/serials.h"
+#include "store/lineage.h"
 
 /* How much a record can grow if it gets a parent, an original, a creator and another version. */
 #define REISSUE_GROWTH_BYTES_MAX 96
@@ -150,22 +151,43 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
     return take(merge, id, verdict);
 }
 
+void store_limit_history(struct store *store, bool (*needs_bodies)(const char *key))
+{
+    store->needs_bodies = needs_bodies;
+}
+
+/* Returns true if a user may have to recover the body of the version that follows `newer`. If the
+ * versions in between are missing, nobody can tell, and only its writer keeps it. */
+static bool may_be_missed(const struct store *store, const struct version *head,
+                          const struct version *newer)
+{
+    const struct version *version = newer->next;
+    for (const struct version *child = head; child != version; child = child->next)
+        if (object_stamp_compare(object_version_parent(child), version->view.version) == 0)
+            return false;
+    return (unseen_by(newer, version) || version->view.version.node == store->config.node) &&
+           !bytes_equal(newer->view.body, version->view.body);
+}
+
 /* Trims the history to the newest versions, at most `history_max` of them and `HISTORY_BYTES_MAX`
  * in total. The status of an object has no history (proto/state.md 3.8). No version may need a
  * newer agent than the head does, or the disk would (3.13). */
 static void trim(struct store *store, uint32_t id)
 {
-    const struct version *head = entry_at(store, id)->head;
-    bool is_status = string_has_prefix(head->view.key, "status/");
-    size_t count = 0, bytes = 0;
-    for (struct version *version = head->next; version != NULL; version = version->next) {
-        bytes += version->encoded_bytes;
-        if (is_status || ++count > store->config.history_max || bytes > HISTORY_BYTES_MAX ||
-            version->schema > head->schema) {
-            entry_truncate(store, id, version);
-            return;
-        }
+    struct version *head = entry_at(store, id)->head, *newer = head;
+    const char *key = head->view.key;
+    const bool needs_bodies = store->needs_bodies == NULL || store->needs_bodies(key);
+    size_t left = string_has_prefix(key, "status/") ? 0 : store->config.history_max, bytes = 0;
+    for (; left > 0 && newer->next != NULL && newer->next->schema <= head->schema; left--) {
+        if (!needs_bodies && newer->next->view.body.size_bytes > 0 &&
+            !may_be_missed(store, head, newer))
+            entry_drop_body(store, &newer->next);
+        bytes += newer->next->encoded_bytes;
+        if (bytes > HISTORY_BYTES_MAX)
+            break;
+        newer = newer->next;
     }
+    entry_truncate(store, id, newer->next);
 }
 
 /* Adds a UID to a key. After more than `UIDS_MAX` concurrent creations, the oldest is dropped. */

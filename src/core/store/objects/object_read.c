@@ -142,7 +142,7 @@ void store_each_version(const struct store *store, const char *key, store_object
         if (newest == NULL)
             return;
         const struct store_object *object = &(*newest)->view;
-        if (!store_is_quarantined(store, &object->version) &&
+        if (object->body.size_bytes > 0 && !store_is_quarantined(store, &object->version) &&
             !visit_in_trail(store, object, visit, context))
             return;
         *newest = (*newest)->next;

@@ -65,7 +65,7 @@ static struct bytes encoded(struct store *store, const struct version *version)
     return arena_copy(&store->scratch, buf->data, buf->size_bytes);
 }
 
-static void put_history(struct store *store, struct version *version)
+void persist_history(struct store *store, struct version *version)
 {
     add(store, EFFECT_TABLE_HISTORY, history_key(store, version), encoded(store, version));
     version->on_disk = ON_DISK_HISTORY;
@@ -97,8 +97,8 @@ void persist_end(struct store *store, const char *key, struct version *before,
         if (primary == NULL)
             add(store, EFFECT_TABLE_OBJECT, object_key(before), (struct bytes){NULL, 0});
         if (!before->retired)
-            put_history(store, before);
+            persist_history(store, before);
     }
     if (added != NULL && !added->retired && added->on_disk == ON_DISK_NOT)
-        put_history(store, added);
+        persist_history(store, added);
 }

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "store/lineage.h"
 #include "store/loops.h"
 #include "tests/unit/core/store/lib.h"
 
@@ -274,6 +275,50 @@ START_TEST(history_is_bounded_in_bytes)
     ck_assert_uint_eq(seen.count, 2);
     free(body);
     store_free(store);
+}
+END_TEST
+
+static bool needs_no_bodies(const char *key)
+{
+    return false;
+}
+
+/* The store is that of node 1. */
+static const struct {
+    struct {
+        uint64_t ms, node, parent_ms;
+        const char *body;
+    } writes[3];
+    uint64_t kept_ms;
+} bodies[] = {
+    {{{10, 1, 0, "a"}, {20, 1, 10, "b"}, {30, 1, 20, "c"}}, 0},
+    {{{10, 2, 0, "a"}, {30, 2, 20, "b"}, {50, 2, 40, "c"}}, 0},  /* Missing versions. */
+    {{{10, 1, 0, "a"}, {20, 2, 10, "b"}, {30, 3, 10, "c"}}, 20}, /* A conflict. */
+    {{{10, 1, 0, "a"}, {20, 2, 10, "b"}, {30, 3, 10, "b"}}, 0},  /* One without a loss. */
+    {{{10, 1, 0, "a"}, {20, 1, 10, "b"}, {40, 3, 30, "c"}}, 20}, /* Possibly a conflict. */
+};
+
+START_TEST(only_a_body_that_may_be_missed_is_kept)
+{
+    for (size_t order = 0; order < 6; order++) {
+        struct store *store = make_store(1);
+        struct seen seen = {.count = 0};
+        store_limit_history(store, needs_no_bodies);
+        for (size_t i = 0; i < 6; i++) {
+            const __auto_type write = bodies[_i].writes[(order + i * (1 + order / 3)) % 3];
+            struct wire_object object =
+                make_object(KEY, write.ms, write.node, write.parent_ms, 1, write.body);
+            object.parent.node = 1;
+            ck_assert((put_object(store, &object) == STORE_DUPLICATE) == (i >= 3));
+            store_validate(store);
+        }
+        store_each_version(store, KEY, see, &seen);
+        ck_assert_uint_eq(seen.count, bodies[_i].kept_ms != 0);
+        ck_assert_uint_eq(seen.ms[0], bodies[_i].kept_ms);
+        ck_assert_int_eq(store_object(store, KEY)->body.data[0], bodies[_i].writes[2].body[0]);
+        ck_assert(_i != 0 || store_descends_from(store, KEY, hlc_at(10)));
+        store_free(store);
+    }
 }
 END_TEST
 
@@ -548,6 +593,7 @@ int main(void)
     tcase_add_test(tcase, clocks_ahead_are_reported_and_implausible_ones_rejected);
     tcase_add_test(tcase, history_is_bounded_and_newest_first);
     tcase_add_test(tcase, history_is_bounded_in_bytes);
+    tcase_add_loop_test(tcase, only_a_body_that_may_be_missed_is_kept, 0, ARRAY_LENGTH(bodies));
     tcase_add_test(tcase, conflict_losers_are_kept_and_reported);
     tcase_add_test(tcase, creation_and_deletion_conflicts);
     tcase_add_test(tcase, a_fifth_competing_uid_is_rejected_or_displaces_the_oldest);

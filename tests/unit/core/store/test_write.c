@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "store/archive.h"
+#include "store/lineage.h"
 #include "tests/unit/core/store/lib.h"
 
 #define KEY "deployments.apps/default/web"
@@ -313,6 +314,11 @@ static void random_change(struct store *store, struct prng *prng, uint64_t ms,
     store_put_object(store, at_ms(ms), &object, STORE_REMOTE, change);
 }
 
+static bool needs_bodies(const char *key)
+{
+    return key[0] == 'a';
+}
+
 /* At any point, restoring the persisted records in any order gives the same state, and the disk
  * holds nothing that the store has dropped. Fails if persist.c omits a delete, or if persist_end()
  * does not demote the previous current version. */
@@ -322,6 +328,7 @@ START_TEST(a_restart_gives_the_same_state)
     prng_seed(&prng, (uint64_t)_i + 100);
     struct store_config config = {.node = 1, .history_max = 3, .tombstones_max = 4};
     struct store *store = make_store_with(config);
+    store_limit_history(store, needs_bodies);
     static struct disk disk;
     disk.count = 0;
     uint64_t ms = 1;
