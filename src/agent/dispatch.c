@@ -44,7 +44,7 @@ static const struct dependents {
                            .pull_credentials = true,
                            .ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
-    [MODEL_KIND_NAMESPACE] = {.pod_files = true}, /* One names the issuer of tokens. */
+    [MODEL_KIND_NAMESPACE] = {.pod_files = true},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
@@ -78,7 +78,7 @@ static void update_dependents(struct agent *agent, const char *text)
     if (dependents->pod)
         pod_object_changed(agent, text);
     if (dependents->pod_files)
-        configs_refresh(agent);
+        configs_object_changed(agent, text);
     if (dependents->clones)
         volume_clone_check_soon(agent);
     if (dependents->challenges)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/token.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -35,6 +36,30 @@
 #define TOKENS_MAX        16
 
 /* ---- Reading objects */
+
+static void note_input(struct agent_pod *pod, enum model_kind kind, const char *namespace_name,
+                       const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (model_key_set(&key, kind, namespace_name, name))
+        json_object_set_new(pod->inputs, model_key_format(&key, text), json_true());
+}
+
+void configs_note_inputs(struct agent_pod *pod, const struct model_pod *spec)
+{
+    json_auto_t *names = model_config_names(spec);
+    struct model_key key;
+    if (pod->inputs == NULL)
+        pod->inputs = json_object();
+    note_input(pod, MODEL_KIND_SERVICEACCOUNT, spec->namespace_name,
+               spec->fields.service_account_name);
+    note_input(pod, MODEL_KIND_NAMESPACE, "", spec->namespace_name);
+    note_input(pod, MODEL_KIND_NAMESPACE, "", ISSUER_NAMESPACE);
+    JSON_OBJECT_FOREACH (name, none, names)
+        if (model_config_object(spec, name, &key))
+            note_input(pod, key.kind, key.namespace_name, key.name);
+}
 
 /* Adds one ConfigMap or Secret to `configs`, if it exists, and its size to `*size_bytes`. */
 static int read_object(struct agent *agent, const struct model_pod *spec, const char *name,
@@ -178,8 +203,10 @@ static void on_written(void *context)
     struct agent *agent = writing->agent;
     struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
     agent->pods->configs_job = NULL;
-    if (pod != NULL)
+    if (pod != NULL) {
         note_secret_usage(agent, pod);
+        pod->configs_failed = writing->error.code != ERROR_NONE;
+    }
     if (writing->error.code != ERROR_NONE)
         agent_warn("pod %s: %s", writing->podspec->id, writing->error.message);
     if (pod == NULL && !agent->closing) {
@@ -320,6 +347,7 @@ static int update_pod(struct agent *agent, int pod_fd, struct agent_pod *pod, st
     podspec_place_here(agent, pod->uid, (const char *)text->data, host_ip, &place);
     pod_object_read(agent, &place, podspec);
     service_account_add(agent, podspec);
+    configs_note_inputs(pod, &podspec->spec);
     int result = configs_read(agent, podspec, &place, error);
     if (result == 0)
         result = podspec_choose_users(agent, podspec, &place, error);
@@ -348,7 +376,9 @@ void configs_resize(struct agent *agent, const uint8_t pod_uid[static 16],
     model_sizes_write(bytes_of_string(body), sizes, &resized);
     if (config_files_write(pod_fd, CONFIGS_DESCRIPTION, 0600, bytes_of_buf(&resized), &error) < 0)
         agent_warn("pod %s: cannot update the downward API files: %s", id, error.message);
-    configs_refresh(agent);
+    struct agent_pod *pod = agent_pod_find(agent, pod_uid);
+    if (pod != NULL)
+        configs_refresh_pod(agent, pod);
 }
 
 static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *pod)
@@ -360,8 +390,9 @@ static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *p
     int pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (pod_fd < 0)
         return;
-    if (configs_read_description(pod_fd, &text) &&
-        update_pod(agent, pod_fd, pod, &text, &error) < 0)
+    pod->configs_failed = configs_read_description(pod_fd, &text) &&
+                          update_pod(agent, pod_fd, pod, &text, &error) < 0;
+    if (pod->configs_failed)
         agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     note_secret_usage(agent, pod);
     close(pod_fd);
@@ -381,16 +412,12 @@ static bool refresh_some(struct agent *agent)
             agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
             break;
         pod->configs_stale = false;
-        if (quarantine_enter_pod(agent, pod->uid))
+        pod->configs_failed = !quarantine_enter_pod(agent, pod->uid);
+        if (!pod->configs_failed)
             refresh_pod(agent, fd, pod);
         core_leave(agent->core);
     }
     return pod != NULL;
-}
-
-static void on_renewal(uv_timer_t *timer)
-{
-    configs_refresh(timer->data);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -400,9 +427,12 @@ static void on_timer(uv_timer_t *timer)
     /* A pass is not restarted, or constant changes would keep it from reaching the last pods. */
     if (agent->pods->configs_changed && !agent->pods->is_refreshing_configs) {
         agent->pods->configs_changed = false;
-        while ((pod = pods_next(agent, pod)) != NULL)
-            pod->configs_stale = true;
-        agent_due(agent, WORK_WAITING_PODS);
+        while ((pod = pods_next(agent, pod)) != NULL) {
+            pod->configs_stale = pod->configs_changed;
+            pod->configs_changed = false;
+            if (pod->configs_stale && pod->state == AGENT_POD_WAITING)
+                agent_due(agent, WORK_WAITING_PODS);
+        }
     }
     uint64_t began_us = iterations_cpu_us();
     agent->pods->is_refreshing_configs = refresh_some(agent);
@@ -412,13 +442,39 @@ static void on_timer(uv_timer_t *timer)
     uv_update_time(agent->loop);
     if (agent->pods->is_refreshing_configs || agent->pods->configs_changed)
         uv_timer_start(timer, on_timer, pause_ms, 0);
-    else
-        uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
+}
+
+void configs_refresh_pod(struct agent *agent, struct agent_pod *pod)
+{
+    if (!agent->pods->configs_changed)
+        uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
+    agent->pods->configs_changed = pod->configs_changed = true;
+}
+
+/* Pulls, downloads and CSI drivers also read Secrets, but only before the pod starts. */
+static bool may_wait_for(const struct agent_pod *pod, const char *key)
+{
+    static const char prefix[] = "secrets/";
+    return pod->state == AGENT_POD_WAITING && pod->key != NULL && string_has_prefix(key, prefix) &&
+           strncmp(pod->key, key + strlen(prefix), strcspn(pod->key, "/") + 1) == 0;
+}
+
+void configs_object_changed(struct agent *agent, const char *key)
+{
+    for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
+        if (json_object_get(pod->inputs, key) != NULL || pod->configs_failed ||
+            may_wait_for(pod, key))
+            configs_refresh_pod(agent, pod);
+}
+
+static void on_renewal(uv_timer_t *timer)
+{
+    configs_refresh(timer->data);
 }
 
 void configs_refresh(struct agent *agent)
 {
-    if (!agent->pods->configs_changed)
-        uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
-    agent->pods->configs_changed = true;
+    for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
+        configs_refresh_pod(agent, pod);
+    uv_timer_start(&agent->pods->renewal_timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
 }

@@ -13,6 +13,8 @@
 struct agent_pod;
 struct agent;
 
+/* Records the objects that the pod's files and variables depend on, whether or not they exist. */
+void configs_note_inputs(struct agent_pod *pod, const struct model_pod *spec);
 /* Fills in `podspec->configs` with the objects and tokens that the pod refers to. Fails with
  * ERROR_LIMIT if they are too large or too many. */
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
@@ -27,8 +29,11 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 void configs_resize(struct agent *agent, const uint8_t pod_uid[static 16],
                     const struct model_sizes *sizes);
 
-/* Schedules a retry of waiting pods and an update of files after an object or key changed. The
- * work is spread over several loop iterations if necessary. */
+/* These schedule an update of files, and a retry of pods that wait: for one pod, for those that
+ * depend on an object, or for all. The last then repeats, which renews the tokens. The work is
+ * spread over several loop iterations if necessary. */
+void configs_refresh_pod(struct agent *agent, struct agent_pod *pod);
+void configs_object_changed(struct agent *agent, const char *key);
 void configs_refresh(struct agent *agent);
 
 #endif

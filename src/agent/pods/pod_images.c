@@ -345,6 +345,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     pod_object_read(agent, &place, podspec);
     service_links_add(agent, podspec);
     service_account_add(agent, podspec);
+    configs_note_inputs(pod, &podspec->spec);
     bool complete = all_are_available(agent, pod, podspec, wait) && gang_is_ready(agent, pod, wait);
     int result = complete ? configs_read(agent, podspec, &place, error)
                           : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);

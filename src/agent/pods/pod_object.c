@@ -9,11 +9,11 @@
 
 static void apply(struct agent *agent, const struct store_object *object)
 {
-    const struct agent_pod *pod = pod_object_of(agent, object, NULL);
+    struct agent_pod *pod = pod_object_of(agent, object, NULL);
     char id[RUNTIME_POD_ID_CHARS + 1];
     if (pod == NULL)
         return;
-    configs_refresh(agent);
+    configs_refresh_pod(agent, pod);
     pod_id_format(pod->uid, id);
     if (pod->state != AGENT_POD_WAITING)
         runtime_shorten_deadline(agent->runtime, id,

@@ -100,6 +100,7 @@ void agent_pods_init(struct agent *agent)
     agent_timer_init(agent, &pods->gang_timer);
     agent_timer_init(agent, &pods->unmount_timer);
     agent_timer_init(agent, &pods->configs_timer);
+    agent_timer_init(agent, &pods->renewal_timer);
 }
 
 void agent_pods_free(struct agent *agent)

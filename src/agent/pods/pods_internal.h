@@ -17,7 +17,7 @@ struct pods {
     uint32_t drain_polls_left;
     LIST_HEAD(, update_fetch) updates;
 
-    uv_timer_t configs_timer;
+    uv_timer_t configs_timer, renewal_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */
     bool configs_changed;        /* Set if anything changed since the last pass began. */
     bool is_refreshing_configs;  /* A pass over the pods is unfinished. */

@@ -74,6 +74,7 @@ void pods_remove(struct agent *agent, struct agent_pod *pod)
     mem_free(pod->key);
     mem_free(pod->files_result);
     json_decref(pod->tokens);
+    json_decref(pod->inputs);
     mem_free(pod);
 }
 

@@ -67,7 +67,10 @@ struct agent_pod {
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;
     json_t *tokens;        /* The tokens in its files, so that a refresh keeps them. May be NULL. */
-    bool configs_stale;    /* The pod's config files may be out of date. */
+    json_t *inputs;        /* Its keys are those of `configs_note_inputs`. May be NULL. */
+    bool configs_changed;  /* The next pass must update its files. */
+    bool configs_stale;    /* The current pass must. */
+    bool configs_failed;   /* The last update failed, so any change causes another. */
     uint64_t secret_bytes; /* Its usage of pods/secret_dir.h, as of its last update. */
     uint64_t secret_tenant;  /* Whose share that counts toward. An adopted pod has no `key`. */
     boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */

@@ -3,10 +3,10 @@
 #ifndef SHOAL_API_AUTH_ISSUER_H
 #define SHOAL_API_AUTH_ISSUER_H
 
+#include "api/token.h"
 #include "src/api/request/request.h"
 
-/* The Namespace and the annotation that replace TOKEN_ISSUER in the claim `iss`. */
-#define ISSUER_NAMESPACE  "kube-system"
+/* The annotation of ISSUER_NAMESPACE that replaces TOKEN_ISSUER in the claim `iss`. */
 #define ISSUER_ANNOTATION "shoal.dev/service-account-issuer"
 
 void issuer_free(struct issuer *issuer); /* Accepts NULL. */

@@ -1,4 +1,5 @@
-/* Tests that one namespace cannot keep the pods of another from getting their files. */
+/* Tests that one namespace cannot keep the pods of another from getting their files, and that a
+ * change updates only the pods that depend on it. */
 #include <check.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -8,11 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/config_refs.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/pods_internal.h"
+#include "src/agent/pods/service_account.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/state/crash_quarantine.h"
 #include "tests/lib/privileges.h"
@@ -30,6 +33,9 @@ static void setup(void)
     ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
     ck_assert(mount("test", "/tmp", "tmpfs", 0, NULL) == 0 && mkdir("/tmp/secrets", 0700) == 0);
     ck_assert_int_eq(mount("test", "/tmp/secrets", "tmpfs", 0, "size=8m"), 0);
+    agent.loop = uv_default_loop();
+    agent_timer_init(&agent, &pods.configs_timer);
+    agent_timer_init(&agent, &pods.renewal_timer);
 }
 
 static struct agent_pod *add_pod(const char *key)
@@ -111,13 +117,66 @@ START_TEST(constant_changes_do_not_starve_the_last_pods)
 {
     for (int i = 0; i < PODS_COUNT; i++)
         (void)add_pod("shop/web");
-    agent.loop = uv_default_loop();
-    agent_timer_init(&agent, &pods.configs_timer);
     configs_refresh(&agent);
     while (refreshed_count < PODS_COUNT + 1)
         uv_run(agent.loop, UV_RUN_ONCE);
     for (size_t i = 0; i < PODS_COUNT + 1; i++)
         ck_assert_uint_eq(refreshed[i], i % PODS_COUNT + 1);
+}
+END_TEST
+
+static bool updates_first_pod(const char *key)
+{
+    struct agent_pod *pod = pods_next(&agent, NULL);
+    pod->configs_changed = false;
+    configs_object_changed(&agent, key);
+    return pod->configs_changed;
+}
+
+static size_t reads_count;
+__typeof__(core_get) __wrap_core_get;
+
+const struct store_object *__wrap_core_get(const struct core *core, const char *key)
+{
+    ck_assert_msg(updates_first_pod(key), "%s is read, but is no input", key);
+    reads_count++;
+    return NULL;
+}
+
+START_TEST(a_pod_is_updated_for_what_it_reads)
+{
+    char body[] =
+        "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'p','namespace':'n'},'spec':{"
+        "'containers':[{'envFrom':[{'configMapRef':{'name':'e'}}],'image':'i','name':'c'}],"
+        "'serviceAccountName':'a','volumes':[{'name':'s','secret':{'secretName':'s'}},"
+        "{'name':'p','projected':{'sources':[{'configMap':{'name':'c','optional':true}},"
+        "{'serviceAccountToken':{'expirationSeconds':600,'path':'t'}}]}}]}}";
+    for (char *quote = body; (quote = strchr(quote, '\'')) != NULL;)
+        *quote = '"';
+    struct agent_pod *pod = add_pod("n/p"), *other = add_pod("nn/p");
+    struct podspec *podspec = podspec_new(bytes_of_string(body), &ERROR_INIT);
+    const struct podspec_place place = {.uid = pod->uid, .key = pod->key};
+    configs_note_inputs(pod, &podspec->spec);
+    ck_assert(updates_first_pod("secrets/n/c") && !updates_first_pod("secrets/m/c"));
+    pod->state = AGENT_POD_STARTED;
+    ck_assert_int_eq(configs_read(&agent, podspec, &place, &ERROR_INIT), 0);
+    ck_assert_uint_eq(reads_count, 4);
+    ck_assert(updates_first_pod("namespaces//n") && updates_first_pod("namespaces//kube-system"));
+    ck_assert(!updates_first_pod("secrets/n/c") && !updates_first_pod("configmaps/m/c"));
+    ck_assert(!updates_first_pod("namespaces//m") && !updates_first_pod("serviceaccounts/n/b"));
+    ck_assert(!other->configs_changed);
+    podspec_free(podspec);
+}
+END_TEST
+
+START_TEST(changes_do_not_postpone_the_renewal_of_tokens)
+{
+    configs_refresh(&agent);
+    usleep(5000);
+    uv_update_time(agent.loop);
+    configs_refresh_pod(&agent, add_pod("n/p"));
+    const uint64_t due_ms = uv_timer_get_due_in(&pods.renewal_timer);
+    ck_assert(due_ms > 0 && due_ms < SERVICE_ACCOUNT_RENEW_MS);
 }
 END_TEST
 
@@ -131,6 +190,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_loop_test(tcase, a_namespace_cannot_fill_the_directory_for_secrets, 0, 2);
     tcase_add_test(tcase, constant_changes_do_not_starve_the_last_pods);
+    tcase_add_test(tcase, a_pod_is_updated_for_what_it_reads);
+    tcase_add_test(tcase, changes_do_not_postpone_the_renewal_of_tokens);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

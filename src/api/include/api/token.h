@@ -17,6 +17,9 @@ struct api;
 #define TOKEN_CREATORS "shoal.dev/creators"     /* A JWT claim; see auth/creators.h. */
 #define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 
+/* A token depends on this Namespace, which can name the issuer, and on that of its account. */
+#define ISSUER_NAMESPACE "kube-system"
+
 struct token_claims {
     const char *namespace_name, *account;
     const char *account_uid;        /* "" in a pod's token for the implicit "default" account. */
