@@ -66,7 +66,8 @@ struct api {
     LIST_HEAD(, creation) creations; /* See admission/controllers.c. */
     json_t *policy_bindings;         /* See `policies_bindings`. NULL until it is needed. */
     uint64_t policies_fingerprint;
-    uint64_t request_seed; /* Differs between nodes, and counts writes. */
+    uint64_t request_seed;   /* Differs between nodes, and counts writes. */
+    uint64_t documents_seed; /* Differs between processes. */
     struct credentials credentials;
     struct issuer *issuer; /* See auth/issuer.h. NULL until needed. */
     struct oidc *oidc;

@@ -22,8 +22,9 @@ struct extension {
     const char *reason; /* Of the condition Available; NULL until the first check has ended. */
     struct buf message;
     wall_ms_t since_wall_ms;
-    json_t *resources; /* From its last valid APIResourceList, or NULL. */
-    bool has_openapi;  /* It publishes an OpenAPI v3 document for this version. */
+    json_t *resources;       /* From its last valid APIResourceList, or NULL. */
+    uint64_t resources_hash; /* Of the response that they are from. */
+    bool has_openapi;        /* It publishes an OpenAPI v3 document for this version. */
 
     struct call *check; /* NULL between checks. */
     boot_ms_t due_boot_ms;

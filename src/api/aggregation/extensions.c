@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/backoff.h"
+#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -254,6 +255,7 @@ static void on_checked(void *user, const struct call_result *result)
     if (result->error == NULL && result->status / 100 == 2) {
         json_decref(extension->resources);
         extension->resources = read_resources(result->body);
+        extension->resources_hash = hash64(result->body.data, result->body.size_bytes, 0);
         conclude(extension, NULL, "all checks passed");
         extension->check = get(extension, "/openapi/v3", on_openapi_index);
         return;

@@ -28,11 +28,9 @@
 
 /* ---- Texts */
 
-struct rendered *rendered_new(const struct model_kind_info *kind, const char *key,
-                              const json_t *tree, struct bytes text)
+static struct rendered *copy_text(const char *key, struct object_state state,
+                                  struct bytes attributes, struct bytes text)
 {
-    buf_auto_t attributes = BUF_INIT;
-    struct object_state state = render_state(kind, tree, &attributes);
     const size_t key_offset = attributes.size_bytes + text.size_bytes;
     struct rendered *rendered = mem_alloc(1, sizeof(*rendered) + key_offset + strlen(key) + 1);
     uint8_t *data = (uint8_t *)(rendered + 1);
@@ -41,6 +39,14 @@ struct rendered *rendered_new(const struct model_kind_info *kind, const char *ke
     *rendered = (struct rendered){
         .users_count = 1, .key = memcpy(data + key_offset, key, strlen(key) + 1), .state = state};
     return rendered;
+}
+
+struct rendered *rendered_new(const struct model_kind_info *kind, const char *key,
+                              const json_t *tree, struct bytes text)
+{
+    buf_auto_t attributes = BUF_INIT;
+    const struct object_state state = render_state(kind, tree, &attributes);
+    return copy_text(key, state, bytes_of_buf(&attributes), text);
 }
 
 struct rendered *rendered_hold(struct rendered *rendered)
@@ -145,6 +151,7 @@ json_t *presented_tree(struct api *api, const struct model_kind_info *kind, stru
 struct rendered_entry {
     RB_ENTRY(rendered_entry) by_key;
     TAILQ_ENTRY(rendered_entry) by_use;
+    struct rendered_pool *pool;
     const char *key;
     struct rendered *text;
     char *other_key;
@@ -158,8 +165,10 @@ struct rendered_entry {
 
 struct rendered_cache {
     RB_HEAD(rendered_entries, rendered_entry) by_key;
-    TAILQ_HEAD(, rendered_entry) by_use; /* The least recently used one is first. */
-    size_t size_bytes;
+    struct rendered_pool {
+        TAILQ_HEAD(, rendered_entry) by_use; /* The least recently used one is first. */
+        size_t size_bytes, limit_bytes;
+    } objects, documents;
     boot_ms_t trimmed_boot_ms;
 };
 
@@ -194,8 +203,8 @@ static boot_ms_t recent_boot_ms(const struct api *api)
 static void evict(struct rendered_cache *cache, struct rendered_entry *entry)
 {
     RB_REMOVE(rendered_entries, &cache->by_key, entry);
-    TAILQ_REMOVE(&cache->by_use, entry, by_use);
-    cache->size_bytes -= entry->size_bytes;
+    TAILQ_REMOVE(&entry->pool->by_use, entry, by_use);
+    entry->pool->size_bytes -= entry->size_bytes;
     rendered_release(entry->text);
     mem_free(entry->other_key);
     mem_free(entry);
@@ -203,14 +212,14 @@ static void evict(struct rendered_cache *cache, struct rendered_entry *entry)
 
 /* Evicts entries that were not used for `unused_ms`. Returns false if more than the limit remains.
  */
-static bool shrink(struct api *api, size_t limit_bytes, uint64_t unused_ms)
+static bool shrink(struct api *api, struct rendered_pool *pool, size_t limit_bytes,
+                   uint64_t unused_ms)
 {
-    struct rendered_cache *cache = api->rendered;
-    while (cache != NULL && cache->size_bytes > limit_bytes) {
-        struct rendered_entry *oldest = TAILQ_FIRST(&cache->by_use);
+    while (pool->size_bytes > limit_bytes) {
+        struct rendered_entry *oldest = TAILQ_FIRST(&pool->by_use);
         if (unused_ms > 0 && oldest->used_boot_ms + unused_ms > recent_boot_ms(api))
             return false;
-        evict(cache, oldest);
+        evict(api->rendered, oldest);
     }
     return true;
 }
@@ -220,7 +229,10 @@ static struct rendered_entry *find_entry(struct api *api, const char *key)
 {
     if (api->rendered == NULL) {
         api->rendered = MEM_NEW(struct rendered_cache);
-        TAILQ_INIT(&api->rendered->by_use);
+        TAILQ_INIT(&api->rendered->objects.by_use);
+        TAILQ_INIT(&api->rendered->documents.by_use);
+        api->rendered->objects.limit_bytes = RENDERED_BYTES_MAX;
+        api->rendered->documents.limit_bytes = RENDERED_DOCUMENTS_BYTES_MAX;
     }
     return RB_FIND(rendered_entries, &api->rendered->by_key, &(struct rendered_entry){.key = key});
 }
@@ -236,8 +248,8 @@ static struct rendered *use_entry(struct api *api, struct rendered_entry *entry)
     entry->epoch = core_objects_epoch(api->host.core);
     entry->is_expected = false;
     entry->used_boot_ms = recent_boot_ms(api);
-    TAILQ_REMOVE(&api->rendered->by_use, entry, by_use);
-    TAILQ_INSERT_TAIL(&api->rendered->by_use, entry, by_use);
+    TAILQ_REMOVE(&entry->pool->by_use, entry, by_use);
+    TAILQ_INSERT_TAIL(&entry->pool->by_use, entry, by_use);
     return rendered_hold(entry->text);
 }
 
@@ -270,16 +282,17 @@ struct rendered *rendered_find(struct api *api, const char *key, struct bytes in
     return CHECKS_HITS ? NULL : find_current(api, key, inputs);
 }
 
-static void add_entry(struct api *api, struct rendered *text, struct bytes inputs,
-                      const char *other_key)
+static void add_entry(struct api *api, struct rendered_pool *pool, struct rendered *text,
+                      struct bytes inputs, const char *other_key)
 {
     const size_t size_bytes = sizeof(struct rendered_entry) + inputs.size_bytes +
                               strlen(other_key) + rendered_own_bytes(text);
-    if (size_bytes > RENDERED_BYTES_MAX ||
-        !shrink(api, RENDERED_BYTES_MAX - size_bytes, PROTECTED_MS))
+    if (size_bytes > pool->limit_bytes ||
+        !shrink(api, pool, pool->limit_bytes - size_bytes, PROTECTED_MS))
         return;
     struct rendered_entry *entry = mem_alloc(1, sizeof(*entry) + inputs.size_bytes);
-    *entry = (struct rendered_entry){.key = text->key,
+    *entry = (struct rendered_entry){.pool = pool,
+                                     .key = text->key,
                                      .text = text,
                                      .other_key = mem_strdup(other_key),
                                      .other_stamp = stamp_at(api, other_key),
@@ -287,8 +300,8 @@ static void add_entry(struct api *api, struct rendered *text, struct bytes input
                                      .size_bytes = size_bytes};
     memcpy(entry + 1, inputs.data, inputs.size_bytes);
     RB_INSERT(rendered_entries, &api->rendered->by_key, entry);
-    TAILQ_INSERT_TAIL(&api->rendered->by_use, entry, by_use);
-    api->rendered->size_bytes += size_bytes;
+    TAILQ_INSERT_TAIL(&entry->pool->by_use, entry, by_use);
+    pool->size_bytes += size_bytes;
     (void)use_entry(api, entry); /* The entry keeps this reference. */
 }
 
@@ -309,21 +322,47 @@ struct presented rendered_add(struct api *api, const struct model_kind_info *kin
     item.tree = tree;
     if (!text.overflowed && strstr(buf_text(&text), nul) == NULL) {
         item.text = rendered_new(kind, key, tree, bytes_of_buf(&text));
-        add_entry(api, item.text, inputs, other_key);
+        add_entry(api, &api->rendered->objects, item.text, inputs, other_key);
     }
     return item;
 }
 
+bool rendered_find_text(struct api *api, const char *key, uint64_t stamp, struct buf *text)
+{
+    struct rendered *found =
+        rendered_find(api, key, (struct bytes){(const uint8_t *)&stamp, sizeof(stamp)});
+    if (found == NULL)
+        return false;
+    rendered_write(found, text);
+    rendered_release(found);
+    return true;
+}
+
+void rendered_add_text(struct api *api, const char *key, uint64_t stamp, struct bytes text)
+{
+    const struct bytes inputs = {(const uint8_t *)&stamp, sizeof(stamp)};
+    struct rendered *held = find_current(api, key, inputs);
+    ASSERT(!CHECKS_HITS || held == NULL || bytes_equal(held->state.text, text));
+    if (held == NULL && text.size_bytes > 0) {
+        held = copy_text(key, (struct object_state){.revision = 0}, bytes_of_string(""), text);
+        add_entry(api, &api->rendered->documents, held, inputs, "");
+    }
+    rendered_release(held);
+}
+
 void rendered_cache_trim(struct api *api, boot_ms_t now_boot_ms)
 {
-    if (api->rendered != NULL)
-        api->rendered->trimmed_boot_ms = now_boot_ms;
-    (void)shrink(api, 0, RENDERED_KEEP_MS);
+    if (api->rendered == NULL)
+        return;
+    api->rendered->trimmed_boot_ms = now_boot_ms;
+    (void)shrink(api, &api->rendered->objects, 0, RENDERED_KEEP_MS);
+    (void)shrink(api, &api->rendered->documents, 0, RENDERED_KEEP_MS);
 }
 
 void rendered_cache_free(struct api *api)
 {
-    (void)shrink(api, 0, 0);
+    while (api->rendered != NULL && !RB_EMPTY(&api->rendered->by_key))
+        evict(api->rendered, RB_ROOT(&api->rendered->by_key));
     mem_free(api->rendered);
     api->rendered = NULL;
 }

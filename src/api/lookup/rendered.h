@@ -10,6 +10,8 @@
 /* About 5,000 pods. */
 #define RENDERED_BYTES_MAX ((size_t)16 << 20)
 #define RENDERED_KEEP_MS   120000
+/* For text that is not an object: about 60 of the largest custom resources. */
+#define RENDERED_DOCUMENTS_BYTES_MAX ((size_t)32 << 20)
 
 /* Immutable, with a reference count. */
 struct rendered {
@@ -70,6 +72,9 @@ struct rendered *rendered_find_quickly(struct api *api, const char *key, struct 
  * names an object that is also an input, but is known only after rendering. */
 struct presented rendered_add(struct api *api, const struct model_kind_info *kind, const char *key,
                               struct bytes inputs, const char *other_key, json_t *tree);
+/* The same for text that is not an object, under a key that starts with '/'. A hit is appended. */
+bool rendered_find_text(struct api *api, const char *key, uint64_t stamp, struct buf *text);
+void rendered_add_text(struct api *api, const char *key, uint64_t stamp, struct bytes text);
 void rendered_cache_trim(struct api *api, boot_ms_t now_boot_ms);
 void rendered_cache_free(struct api *api);
 

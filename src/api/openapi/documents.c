@@ -1,6 +1,7 @@
 /* Serves /openapi/v2, which Helm and older versions of kubectl read, and /openapi/v3, which has one
  * document per group version. The schemas of custom resources add up to megabytes, so a document is
- * never held in memory: it is written one kind at a time, as fast as the client reads. */
+ * written in pieces, as fast as the client reads. Its paths and its definitions each have one piece
+ * for all that is built in, and one for each custom resource. Pieces are cached. */
 #include <string.h>
 
 #include "base/array.h"
@@ -12,25 +13,27 @@
 #include "src/api/aggregation/aggregation.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/lookup/rendered.h"
 #include "src/api/openapi/openapi.h"
+#include "src/api/read/cached_documents.h"
 #include "src/api/status/status.h"
 
 /* Clients request "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type (RFC 9110 8.3.1). */
 #define PROTOBUF_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 #define CHUNK_BYTES   ((size_t)64 << 10)
 
-enum part { PART_PATHS, PART_KINDS, PART_TYPES };
-
 struct document {
     struct api_request *request;
     bool is_protobuf;
-    /* An index of `kind_version`, or the name and version of a definition, which may be deleted
-     * during the response. */
-    json_t *kinds;
-    enum part part;
-    size_t index;     /* Within the part. */
+    json_t *builtin; /* Indexes of `kind_version`. */
+    /* The names and versions of definitions, which may be deleted during the response. */
+    json_t *custom;
+    bool has_paths;   /* They are complete, and the definitions follow. */
+    size_t index;     /* Of the piece: 0 for the built-in one, and then those of `custom`. */
+    size_t step;      /* Within the built-in piece. */
     bool has_members; /* The JSON object that is open has a member. */
     struct openapi_types types;
+    struct buf piece; /* In JSON, a comma precedes each member. */
     struct buf text;
 };
 
@@ -92,14 +95,24 @@ static void put_members(struct document *document, const char *section, json_t *
     json_auto_t *part = json_pack("{s:o}", section, members);
     buf_auto_t text = BUF_INIT;
     if (document->is_protobuf)
-        openapi_put_protobuf(part, &document->text);
+        openapi_put_protobuf(part, &document->piece);
     else
         model_json_write(members, &text);
     if (text.size_bytes > 2) { /* Without the braces. */
-        buf_append_text(&document->text, document->has_members ? "," : "");
-        buf_append(&document->text, text.data + 1, text.size_bytes - 2);
+        buf_append_byte(&document->piece, ',');
+        buf_append(&document->piece, text.data + 1, text.size_bytes - 2);
+    }
+}
+
+static void end_piece(struct document *document)
+{
+    struct buf *piece = &document->piece;
+    const size_t skipped = !document->is_protobuf && !document->has_members;
+    if (piece->size_bytes > 0) {
+        buf_append(&document->text, piece->data + skipped, piece->size_bytes - skipped);
         document->has_members = true;
     }
+    buf_clear(piece);
 }
 
 static void put_punctuation(struct document *document, const char *v2, const char *v3)
@@ -120,6 +133,7 @@ static void put_head(struct document *document)
         openapi_put_protobuf(head, &document->text);
     else
         put_members(document, "", json_incref(head));
+    end_piece(document);
     put_punctuation(document, ",\"paths\":{", ",\"paths\":{");
 }
 
@@ -186,13 +200,10 @@ static const struct model_kind_info *kind_version(struct api *api, size_t index,
 }
 
 /* Returns NULL for a custom resource that is no longer served. */
-static const struct model_kind_info *kind_at(const struct document *document,
-                                             struct model_kind_info *storage)
+static const struct model_kind_info *custom_kind_at(const struct document *document)
 {
     struct api *api = document->request->api;
-    const json_t *item = json_array_get(document->kinds, document->index);
-    if (json_is_integer(item))
-        return kind_version(api, (size_t)json_integer_value(item), storage);
+    const json_t *item = json_array_get(document->custom, document->index - 1);
     const struct definition *definition = definitions_find(api, field_text(item, "name"));
     const struct model_custom_version *version =
         definition != NULL
@@ -201,29 +212,83 @@ static const struct model_kind_info *kind_at(const struct document *document,
     return version != NULL ? &version->info : NULL;
 }
 
-/* Writes the next path or definition. Returns false at the end of the document. */
+/* Adds the types to which custom resources refer. Version 3 names types by their order, which must
+ * not depend on the pieces that were cached. No group has both built-in and custom kinds. */
+static void add_common_types(struct openapi_types *types)
+{
+    json_decref(
+        openapi_type_schema(types, &(struct openapi_type){.object = model_kind_custom.schema}));
+    (void)openapi_type(types, openapi_find_message("ListMeta"), NULL);
+}
+
+static void put_kind(struct document *document, const struct model_kind_info *kind)
+{
+    if (!document->has_paths) {
+        put_members(document, "paths", paths_of(kind, document->types.is_v2));
+        return;
+    }
+    if (kind->is_custom)
+        add_common_types(&document->types);
+    put_definitions(document, kind);
+}
+
+/* Writes the next path or definition of the built-in piece. Returns false if it is complete. */
+static bool put_builtin(struct document *document)
+{
+    struct openapi_types *types = &document->types;
+    struct model_kind_info storage;
+    const size_t step = document->step++, count = json_array_size(document->builtin);
+    if (step < count) {
+        const json_int_t index = json_integer_value(json_array_get(document->builtin, step));
+        put_kind(document, kind_version(document->request->api, (size_t)index, &storage));
+    } else if (!document->has_paths || step - count > types->count) {
+        return false;
+    } else if (step > count) { /* The number of types grows as they refer to others. */
+        put_type(document, &types->items[step - count - 1]);
+    } else {
+        if (types->is_v2 || count == 0)
+            add_common_types(types);
+        put_members(document, "definitions", openapi_scalar_schemas(types->is_v2));
+    }
+    return true;
+}
+
+/* `kind` is NULL for the built-in piece. Returns false if that is not complete yet. */
+static bool put_piece(struct document *document, const struct model_kind_info *kind)
+{
+    struct api *api = document->request->api;
+    const uint64_t stamp = kind != NULL ? documents_kind_stamp(kind) : 0;
+    buf_auto_t key = BUF_INIT;
+    buf_printf(&key, "/%d%d%d ", document->types.is_v2, document->is_protobuf, document->has_paths);
+    if (kind != NULL)
+        buf_printf(&key, "%s/%s", kind->api_version, kind->plural);
+    else
+        model_json_write(document->builtin, &key);
+    if (document->step == 0 && rendered_find_text(api, buf_text(&key), stamp, &document->piece))
+        return true;
+    if (kind != NULL)
+        put_kind(document, kind);
+    else if (put_builtin(document))
+        return false;
+    rendered_add_text(api, buf_text(&key), stamp, bytes_of_buf(&document->piece));
+    return true;
+}
+
+/* Returns false at the end of the document. */
 static bool put_next(struct document *document)
 {
-    struct model_kind_info storage;
-    const struct model_kind_info *kind = NULL;
-    if (document->part == PART_TYPES) { /* Their number grows as they refer to others. */
-        if (document->index == document->types.count)
-            return false;
-        put_type(document, &document->types.items[document->index++]);
-    } else if (document->index < json_array_size(document->kinds)) {
-        kind = kind_at(document, &storage);
-        if (kind != NULL && document->part == PART_PATHS)
-            put_members(document, "paths", paths_of(kind, document->types.is_v2));
-        else if (kind != NULL)
-            put_definitions(document, kind);
-        document->index++;
-    } else {
-        if (document->part++ == PART_PATHS)
-            put_punctuation(document, "},\"definitions\":{", "},\"components\":{\"schemas\":{");
-        else
-            put_members(document, "definitions", openapi_scalar_schemas(document->types.is_v2));
-        document->index = 0;
-    }
+    const struct model_kind_info *kind = document->index > 0 ? custom_kind_at(document) : NULL;
+    if ((kind != NULL || document->index == 0) && !put_piece(document, kind))
+        return true;
+    end_piece(document);
+    document->step = 0;
+    if (document->index++ < json_array_size(document->custom))
+        return true;
+    if (document->has_paths)
+        return false;
+    put_punctuation(document, "},\"definitions\":{", "},\"components\":{\"schemas\":{");
+    document->has_paths = true;
+    document->index = 0;
     return true;
 }
 
@@ -232,7 +297,9 @@ static bool put_next(struct document *document)
 static void document_fini(void *state)
 {
     struct document *document = state;
-    json_decref(document->kinds);
+    json_decref(document->builtin);
+    json_decref(document->custom);
+    buf_fini(&document->piece);
     openapi_types_fini(&document->types);
     buf_fini(&document->text);
 }
@@ -252,32 +319,38 @@ static bool pump(void *state)
     return has_more;
 }
 
-/* Lists the kinds of a group version, or all kinds if `group` is NULL. */
-static json_t *kinds_of(struct api *api, const char *group, const char *version)
+/* Serves version 3 for a group version, or version 2 if `group` is NULL. */
+static void serve(struct api_request *request, const char *group, const char *version,
+                  bool is_protobuf)
 {
-    json_t *kinds = json_array();
+    const char *type = is_protobuf ? PROTOBUF_TYPE : "application/json";
+    json_auto_t *builtin = json_array(), *custom = json_array();
     struct model_kind_info storage;
     const struct model_kind_info *kind = NULL;
-    for (size_t i = 0; (kind = kind_version(api, i, &storage)) != NULL; i++)
-        if (group == NULL ||
-            (string_equal(kind->group, group) && string_equal(kind->version, version)))
-            json_array_append_new(kinds, kind->is_custom ? json_pack("{s:s, s:s}", "name",
-                                                                     definition_of(kind)->name,
-                                                                     "version", kind->version)
-                                                         : json_integer((json_int_t)i));
-    return kinds;
-}
-
-/* Takes ownership of `kinds`. */
-static void serve(struct api_request *request, json_t *kinds, bool is_v2, bool is_protobuf)
-{
+    for (size_t i = 0; (kind = kind_version(request->api, i, &storage)) != NULL; i++) {
+        if (group != NULL &&
+            !(string_equal(kind->group, group) && string_equal(kind->version, version)))
+            continue;
+        if (kind->is_custom)
+            json_array_append_new(custom, json_pack("{s:s, s:s}", "name", definition_of(kind)->name,
+                                                    "version", kind->version));
+        else
+            json_array_append_new(builtin, json_integer((json_int_t)i));
+    }
+    if (json_array_size(builtin) + json_array_size(custom) == 0) {
+        respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
+        return;
+    }
+    if (documents_respond_unchanged(request, type, documents_group_stamp(request->api, group)))
+        return;
     struct document *document = request_suspend(
         request, sizeof(*document), (struct pending){.release = document_fini, .produce = pump});
     document->request = request;
-    document->kinds = kinds;
+    document->builtin = json_incref(builtin);
+    document->custom = json_incref(custom);
     document->is_protobuf = is_protobuf;
-    document->types.is_v2 = is_v2;
-    respond_begin(request, 200, is_protobuf ? PROTOBUF_TYPE : "application/json");
+    document->types.is_v2 = group == NULL;
+    respond_begin(request, 200, type);
     put_head(document);
     request_produce(request);
 }
@@ -288,7 +361,7 @@ void openapi_v2_document(struct api_request *request)
     const bool is_protobuf = strstr(accept, "proto-openapi") != NULL;
     if (is_protobuf || accept[0] == '\0' || strstr(accept, "application/json") != NULL ||
         strstr(accept, "/*") != NULL)
-        serve(request, kinds_of(request->api, NULL, NULL), true, is_protobuf);
+        serve(request, NULL, NULL, is_protobuf);
     else
         respond_failure(request, 406, "NotAcceptable", NULL,
                         "only application/json and " PROTOBUF_TYPE " are served");
@@ -302,7 +375,7 @@ static void add_document(json_t *paths, const char *group, const char *version)
                         json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
 }
 
-void openapi_v3_list(struct api_request *request)
+static json_t *list_documents(const struct api_request *request)
 {
     struct api *api = request->api;
     json_t *paths = json_object();
@@ -313,18 +386,17 @@ void openapi_v3_list(struct api_request *request)
     for (const struct extension *at = NULL; (at = extensions_next(api, at)) != NULL;)
         if (at->is_available && at->has_openapi)
             add_document(paths, at->group, at->version);
-    respond_json(request, 200, json_pack("{s:o}", "paths", paths));
+    return json_pack("{s:o}", "paths", paths);
+}
+
+void openapi_v3_list(struct api_request *request)
+{
+    (void)documents_respond(request, NULL, documents_stamp(request->api), list_documents);
 }
 
 /* Serves /openapi/v3/api/v1 and /openapi/v3/apis/GROUP/VERSION. */
 void openapi_v3_document(struct api_request *request)
 {
-    json_t *kinds = kinds_of(request->api, request->parts_count == 4 ? "" : request->parts[3],
-                             request->parts[request->parts_count - 1]);
-    if (json_array_size(kinds) > 0) {
-        serve(request, kinds, false, false);
-        return;
-    }
-    json_decref(kinds);
-    respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
+    serve(request, request->parts_count == 4 ? "" : request->parts[3],
+          request->parts[request->parts_count - 1], false);
 }

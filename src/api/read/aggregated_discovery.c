@@ -10,8 +10,6 @@
 #include "model/encoding/json_field.h"
 #include "src/api/request/media_types.h"
 
-#define PARAMETERS "g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-
 bool aggregated_discovery_is_wanted(const struct api_request *request)
 {
     static const char *const parameters[] = {"g=apidiscovery.k8s.io", "v=v2",
@@ -91,10 +89,8 @@ json_t *aggregated_discovery_group(const char *name, json_t *versions)
                      "versions", versions);
 }
 
-void aggregated_discovery_respond(struct api_request *request, json_t *groups)
+json_t *aggregated_discovery_list(json_t *groups)
 {
-    respond_header(request, "Vary", "Accept");
-    respond_json_as(request, 200, "application/json;" PARAMETERS,
-                    json_pack("{s:s, s:s, s:{}, s:o}", "kind", "APIGroupDiscoveryList",
-                              "apiVersion", "apidiscovery.k8s.io/v2", "metadata", "items", groups));
+    return json_pack("{s:s, s:s, s:{}, s:o}", "kind", "APIGroupDiscoveryList", "apiVersion",
+                     "apidiscovery.k8s.io/v2", "metadata", "items", groups);
 }

@@ -5,6 +5,9 @@
 
 #include "src/api/request/request.h"
 
+#define AGGREGATED_DISCOVERY_TYPE                                                                  \
+    "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+
 /* Returns true if the client prefers this format to legacy discovery. */
 bool aggregated_discovery_is_wanted(const struct api_request *request);
 
@@ -12,6 +15,6 @@ bool aggregated_discovery_is_wanted(const struct api_request *request);
 json_t *aggregated_discovery_version(const char *version, json_t *entries);
 /* Builds a group from its versions, with the preferred version first. */
 json_t *aggregated_discovery_group(const char *name, json_t *versions);
-void aggregated_discovery_respond(struct api_request *request, json_t *groups);
+json_t *aggregated_discovery_list(json_t *groups);
 
 #endif

@@ -11,6 +11,7 @@
 #include "src/api/custom/local_groups.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/read/aggregated_discovery.h"
+#include "src/api/read/cached_documents.h"
 #include "src/api/read/read.h"
 #include "src/api/request/routes.h"
 
@@ -131,8 +132,7 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
     return list;
 }
 
-/* Serves /api/v1 and /apis/GROUP/VERSION. */
-void resources_handle(struct api_request *request)
+static json_t *resource_list(const struct api_request *request)
 {
     bool core = request->parts_count == 2;
     const char *group = core ? "" : request->parts[1];
@@ -140,24 +140,36 @@ void resources_handle(struct api_request *request)
     json_t *list = resources_of(request->api, group, version);
     if (json_array_size(list) == 0) {
         json_decref(list);
-        respond_unserved(request);
-        return;
+        return NULL;
     }
     buf_auto_t group_version = BUF_INIT;
     buf_printf(&group_version, "%s%s%s", group, core ? "" : "/", version);
-    respond_json(request, 200,
-                 json_pack("{s:s, s:s, s:s, s:o}", "kind", "APIResourceList", "apiVersion", "v1",
-                           "groupVersion", buf_text(&group_version), "resources", list));
+    return json_pack("{s:s, s:s, s:s, s:o}", "kind", "APIResourceList", "apiVersion", "v1",
+                     "groupVersion", buf_text(&group_version), "resources", list);
+}
+
+/* Serves /api/v1 and /apis/GROUP/VERSION. */
+void resources_handle(struct api_request *request)
+{
+    const char *group = request->parts_count == 2 ? "" : request->parts[1];
+    if (!documents_respond(request, NULL, documents_group_stamp(request->api, group),
+                           resource_list))
+        respond_unserved(request);
 }
 
 /* ---- API groups */
 
+static json_t *core_group_list(const struct api_request *request)
+{
+    json_t *version = aggregated_discovery_version("v1", resources_of(request->api, "", "v1"));
+    return aggregated_discovery_list(
+        json_pack("[o]", aggregated_discovery_group("", json_pack("[o]", version))));
+}
+
 void core_versions_handle(struct api_request *request)
 {
     if (aggregated_discovery_is_wanted(request)) {
-        json_t *version = aggregated_discovery_version("v1", resources_of(request->api, "", "v1"));
-        aggregated_discovery_respond(
-            request, json_pack("[o]", aggregated_discovery_group("", json_pack("[o]", version))));
+        (void)documents_respond(request, AGGREGATED_DISCOVERY_TYPE, 0, core_group_list);
         return;
     }
     /* Every node serves the API, so the client should keep the address that it used. */
@@ -211,7 +223,7 @@ void respond_unserved(struct api_request *request)
         respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
 }
 
-void groups_handle(struct api_request *request)
+static json_t *group_list(const struct api_request *request)
 {
     bool aggregated = aggregated_discovery_is_wanted(request);
     json_t *groups = groups_by_name(request->api), *list = json_array();
@@ -219,23 +231,28 @@ void groups_handle(struct api_request *request)
         json_array_append_new(list, aggregated ? aggregate(request->api, name, group)
                                                : json_incref(group));
     json_decref(groups);
-    if (aggregated)
-        aggregated_discovery_respond(request, list);
-    else
-        respond_json(request, 200,
-                     json_pack("{s:s, s:s, s:o}", "kind", "APIGroupList", "apiVersion", "v1",
-                               "groups", list));
+    return aggregated ? aggregated_discovery_list(list)
+                      : json_pack("{s:s, s:s, s:o}", "kind", "APIGroupList", "apiVersion", "v1",
+                                  "groups", list);
+}
+
+void groups_handle(struct api_request *request)
+{
+    const char *type = aggregated_discovery_is_wanted(request) ? AGGREGATED_DISCOVERY_TYPE : NULL;
+    (void)documents_respond(request, type, documents_stamp(request->api), group_list);
+}
+
+static json_t *named_group(const struct api_request *request)
+{
+    json_auto_t *groups = groups_by_name(request->api);
+    json_t *group = json_incref(json_object_get(groups, request->name));
+    json_object_set_new(group, "kind", json_string("APIGroup"));
+    json_object_set_new(group, "apiVersion", json_string("v1"));
+    return group;
 }
 
 void group_handle(struct api_request *request)
 {
-    json_auto_t *groups = groups_by_name(request->api);
-    json_t *group = json_incref(json_object_get(groups, request->name));
-    if (group == NULL) {
+    if (!documents_respond(request, NULL, documents_stamp(request->api), named_group))
         respond_unserved(request);
-        return;
-    }
-    json_object_set_new(group, "kind", json_string("APIGroup"));
-    json_object_set_new(group, "apiVersion", json_string("v1"));
-    respond_json(request, 200, group);
 }

@@ -37,6 +37,7 @@ void request_clear(struct api_request *request)
     mem_free(request->websocket);
     buf_fini(&request->content_type);
     buf_fini(&request->accept);
+    buf_fini(&request->if_none_match);
     buf_fini(&request->authorization);
     buf_fini(&request->on_behalf);
     buf_fini(&request->peer_groups);

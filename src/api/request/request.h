@@ -156,7 +156,7 @@ struct api_request {
     struct query *queries;
     size_t queries_count, queries_capacity;
     const char *unparsed_query; /* The rest of `target`, or NULL. See `request_finish_query`. */
-    struct buf content_type, accept, user_agent, host;
+    struct buf content_type, accept, if_none_match, user_agent, host;
     struct buf confirm;       /* MODEL_CONFIRM_HEADER (model/object/harm.h). */
     struct buf authorization; /* The Authorization header. */
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */

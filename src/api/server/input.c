@@ -30,6 +30,7 @@ static const struct {
     {"audit-id", offsetof(struct api_request, audit_id), REPEAT_REPLACES},
     {"authorization", offsetof(struct api_request, authorization), REPEAT_INVALIDATES},
     {"content-type", offsetof(struct api_request, content_type), REPEAT_REPLACES},
+    {"if-none-match", offsetof(struct api_request, if_none_match), REPEAT_LISTS},
     {"impersonate-group", offsetof(struct api_request, as_group), REPEAT_INVALIDATES},
     {"impersonate-user", offsetof(struct api_request, as_user), REPEAT_INVALIDATES},
     {"sec-websocket-key", offsetof(struct api_request, websocket_key), REPEAT_INVALIDATES},

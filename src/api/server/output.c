@@ -37,7 +37,7 @@ static void put_head(struct api_connection *connection, struct buf *text)
                http1_reason((unsigned)response->status), response->content_type);
     if (response->is_chunked)
         buf_append_text(text, "Transfer-Encoding: chunked\r\n");
-    else
+    else if (response->status != 304)
         buf_printf(text, "Content-Length: %zu\r\n", response->body.size_bytes);
     if (request->audit_id.size_bytes > 0)
         buf_printf(text, "Audit-Id: %s\r\n", buf_text(&request->audit_id));

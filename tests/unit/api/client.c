@@ -20,7 +20,8 @@ static size_t length_of(const char *head, bool *ret_chunked)
 {
     const char *length = strcasestr(head, "\r\nContent-Length: ");
     *ret_chunked = strcasestr(head, "\r\nTransfer-Encoding: chunked") != NULL;
-    ck_assert_msg((length != NULL) != *ret_chunked, "no length, or two: %s", head);
+    ck_assert_msg((length != NULL) + *ret_chunked == !string_has_prefix(head, "HTTP/1.1 304"),
+                  "no length, or two: %s", head);
     return length == NULL ? 0 : strtoul(length + strlen("\r\nContent-Length: "), NULL, 10);
 }
 
