@@ -76,6 +76,7 @@ static void add_vacancy(const struct reconcile_context *ctx,
     const struct vacancy *known = vacancy_find(workload, vacancy.ordinal, vacancy.template_hash);
     vacancy.previous_node = known != NULL ? known->previous_node : 0;
     vacancy.since_boot_ms = BOOT_MS_NEVER;
+    vacancy.may_preempt = true; /* Unless the queue finds otherwise. */
     if (examine_vacancy(ctx, workload, slot, action, &vacancy)) {
         const bool is_new = known == NULL || known->since_boot_ms == BOOT_MS_NEVER;
         vacancy.since_boot_ms = is_new ? ctx->view->now.boot_ms : known->since_boot_ms;

@@ -19,6 +19,8 @@
 #define LOOKUPS_MAX 64
 /* Delay that batches the searches for victims that follow a change of the nodes. */
 #define PREEMPT_COALESCE_MS 1000
+/* Replicas skip the queue if this many nodes would still have room after each has taken one. */
+#define SPARE_NODES 64
 
 struct queue_pass {
     const struct reconcile_context *ctx;
@@ -109,9 +111,32 @@ static void describe_gang(struct queue_pass *pass, const struct affinity *affini
         demand->standing = PLACE_BEGUN;
 }
 
-/* Returns the entry of the current group, or 0 if no node may run its pods. */
-static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidates, uint32_t ordinal)
+/* Each entry costs every plan a pass over all nodes, and a plan ends early. After a mass failure,
+ * thousands of replicas would thus wait in a cluster that has room for all of them. */
+static bool has_ample_room(const struct queue_pass *pass, const struct model_workload *spec,
+                           uint32_t ordinal, const struct preferences *list)
 {
+    const struct reconcile_context *ctx = pass->ctx;
+    const struct control_workload *workload = pass->workload;
+    size_t missing_count = SPARE_NODES + workload->vacancies_count;
+    if (place_is_batch(spec) || spec->requests.extended_count > 0)
+        return false;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++)
+        if (workload->vacancies[i].room_boot_ms != 0)
+            return false;
+    for (size_t i = 0; missing_count > 0 && i + missing_count <= list->count; i++) {
+        const struct place_room room =
+            room_on_node(ctx->control, ctx->view, workload, spec, ordinal, list->nodes[i].node);
+        missing_count -= room.places_count > 0;
+    }
+    return missing_count == 0;
+}
+
+/* Returns the entry of the current group, or 0 if its pods need none or no node may run them. */
+static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidates,
+                           struct vacancy **group)
+{
+    const uint32_t ordinal = group[0]->ordinal;
     const struct reconcile_context *ctx = pass->ctx;
     struct control_workload *workload = pass->workload;
     version_auto_t own = {.spec = NULL};
@@ -120,6 +145,11 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     workload->awaits_capacity |= list.retry_boot_ms != BOOT_MS_NEVER;
     if (list.count == 0 || room_is_ignored(workload, own.spec))
         return 0;
+    if (has_ample_room(pass, own.spec, ordinal, &list)) {
+        for (uint32_t i = 0; i < pass->group_count; i++)
+            group[i]->may_preempt = false;
+        return 0;
+    }
     MEM_AUTO uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, list.count);
     for (size_t i = 0; i < list.count; i++)
         nodes[i] = list.nodes[i].node;
@@ -151,7 +181,7 @@ static void add_group(struct queue_pass *pass)
     const bool is_spent = pass->lookups_count++ >= LOOKUPS_MAX ||
                           (pass->lookups_count > 1 &&
                            pass->ctx->control->run_bytes - pass->run_bytes > RUN_BYTES_MAX);
-    const uint32_t entry = is_spent ? 0 : add_demand(pass, candidates, group[0]->ordinal);
+    const uint32_t entry = is_spent ? 0 : add_demand(pass, candidates, group);
     pass->workload->awaits_capacity |= is_spent;
     while (pass->group_count > 0)
         group[--pass->group_count]->entry = (uint8_t)entry;
@@ -228,11 +258,9 @@ static void take_outcomes(const struct queue_pass *pass)
     const struct reconcile_context *ctx = pass->ctx;
     struct control_workload *workload = pass->workload;
     uint32_t counts[LOOKUPS_MAX + 1] = {0};
-    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
-        workload->vacancies[i].may_preempt = true;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++)
         if (workload->vacancies[i].entry == 0)
             note_room(ctx, &workload->vacancies[i], true);
-    }
     if (pass->count > 0)
         ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
     for (uint32_t i = 0; i < pass->count; i++) {

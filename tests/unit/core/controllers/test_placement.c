@@ -57,6 +57,28 @@ START_TEST(late_messages_in_a_congested_cluster_cause_no_duplicates)
 }
 END_TEST
 
+/* Only node 0 hears of the workload, so its slots stay vacant. */
+START_TEST(replicas_skip_the_queue_only_while_many_nodes_have_room)
+{
+    const bool is_ample = _i == 0;
+    world_fini(&world);
+    world_init(&world, 70);
+    for (size_t i = 1; i <= (is_ample ? 2 : 5); i++)
+        world_press(&world, i, "disk pressure");
+    world_run(&world, 5);
+    for (size_t i = 1; i < world.nodes_count; i++)
+        world.hold_updates[i] = true;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
+    world_run(&world, 20);
+    const struct control *control = world.nodes[0].control;
+    ck_assert(place_queue_is_empty(control->queue) == is_ample);
+    ck_assert(!workload_find(control, world.workload_uid)->vacancies[0].may_preempt);
+    memset(world.hold_updates, 0, sizeof(world.hold_updates));
+    world_run(&world, 20);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 3);
+}
+END_TEST
+
 /* Only node 1 hears of the workload. With one replica, it is last of 23 for the other slot. */
 START_TEST(a_distant_successor_fills_the_slot_in_its_turn)
 {
@@ -778,6 +800,7 @@ int main(void)
     tcase_add_test(tcase, generated_pod_names_are_valid_host_names);
     tcase_add_test(tcase, late_messages_in_a_congested_cluster_cause_no_duplicates);
     tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
+    tcase_add_loop_test(tcase, replicas_skip_the_queue_only_while_many_nodes_have_room, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

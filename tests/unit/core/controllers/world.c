@@ -799,7 +799,7 @@ json_t *world_status(struct world *world, size_t at)
 /* Returns true if the node cannot start the pod, and reports that failure once. */
 static bool is_rejected(struct world *world, struct world_node *node, struct world_pod *pod)
 {
-    bool rejected = (world->rejected_at[pod->image] >> (node - world->nodes) & 1) != 0;
+    bool rejected = (world->rejected_at[pod->image] >> (node - world->nodes) % 32 & 1) != 0;
     if (pod->stopping || !rejected)
         return false;
     if (!pod->rejected)

@@ -10,7 +10,7 @@
 #include "store/assignments.h"
 #include "store/objects.h"
 
-#define WORLD_NODES_MAX     24
+#define WORLD_NODES_MAX     70
 #define WORLD_PODS_MAX      64
 #define WORLD_BROKEN_MAX    100
 #define WORLD_HISTORIES_MAX 64
