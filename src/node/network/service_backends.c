@@ -97,6 +97,15 @@ static const struct frontend *find_same(const struct frontend *frontends, size_t
     return find(frontends, count, other->ip, other->protocol, other->port);
 }
 
+/* Another number of buckets replaces all elements. A frontend keeps its number while it has nearly
+ * enough backends for it, because lost pods are soon replaced. */
+static uint32_t count_buckets(size_t backends_count, const struct frontend *before)
+{
+    const uint32_t roomy = podnet_buckets_for(backends_count + backends_count * 2 / 3);
+    return before != NULL && before->buckets_count == roomy ? roomy
+                                                            : podnet_buckets_for(backends_count);
+}
+
 static struct frontend build_frontend(const uint8_t owner[static 16],
                                       const struct podnet_frontend *wanted,
                                       const struct frontend *before)
@@ -111,7 +120,7 @@ static struct frontend build_frontend(const uint8_t owner[static 16],
                                 .held = wanted->held,
                                 .restricted = wanted->restricted,
                                 .sources_count = wanted->sources_count,
-                                .buckets_count = podnet_buckets_for(wanted->backends_count)};
+                                .buckets_count = count_buckets(wanted->backends_count, before)};
     memcpy(frontend.owner, owner, sizeof(frontend.owner));
     frontend.buckets = MEM_NEW_ARRAY(struct podnet_backend, frontend.buckets_count + 1);
     if (frontend.sources_count > 0)

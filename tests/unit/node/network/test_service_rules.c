@@ -14,6 +14,7 @@
 #include "network/dns_port.h"
 #include "network/floating_addresses.h"
 #include "network/holding.h"
+#include "src/node/network/podnet_internal.h"
 #include "tests/unit/node/network/netns.h"
 
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
@@ -138,6 +139,28 @@ START_TEST(connections_are_spread_over_backends)
     set(&fixture, 1, &frontend);
     ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 10),
                      10);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(a_frontend_keeps_its_buckets_until_many_backends_are_gone)
+{
+    static const uint32_t counts[][2] = {{4, 16}, {5, 128}, {4, 128}, {3, 128},
+                                         {2, 16}, {1, 1},   {0, 0}};
+    struct fixture fixture;
+    struct podnet_backend backends[5];
+    set_up(&fixture, SOCK_STREAM);
+    for (size_t i = 0; i < ARRAY_LENGTH(backends); i++)
+        backends[i] =
+            (struct podnet_backend){.ip = fixture.backends[0].ip, .port = (uint16_t)(80 + i)};
+    for (size_t i = 0; i < ARRAY_LENGTH(counts); i++) {
+        struct podnet_frontend frontend = virtual_port(&fixture, counts[i][0]);
+        frontend.backends = backends;
+        set(&fixture, 1, &frontend);
+        ck_assert_uint_eq(fixture.network->frontends[0].buckets_count, counts[i][1]);
+        for (uint32_t j = 0; j < counts[i][1]; j++)
+            ck_assert_uint_lt(fixture.network->frontends[0].buckets[j].port, 80 + counts[i][0]);
+    }
     tear_down(&fixture);
 }
 END_TEST
@@ -978,6 +1001,7 @@ int main(void)
     TCase *tcase = tcase_create("service_rules");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, connections_are_spread_over_backends);
+    tcase_add_test(tcase, a_frontend_keeps_its_buckets_until_many_backends_are_gone);
     tcase_add_test(tcase, session_affinity);
     tcase_add_test(tcase, session_affinity_expires);
     tcase_add_test(tcase, a_service_without_backends_rejects_immediately);
