@@ -208,17 +208,23 @@ static bool read_items(struct reader *reader, const struct kube_field *field,
     const size_t item_bytes = key_bytes + (bytes > key_bytes ? bytes : key_bytes);
     if (!accept_char(reader, is_map ? '{' : '['))
         return false;
+    const size_t count = count_items(*reader);
     struct {
         char *items;
         size_t count;
-    } list = {.count = count_items(*reader)};
-    list.items = model_arena_alloc(reader->arena, list.count, item_bytes);
-    for (size_t i = 0; i < list.count; i++) {
-        char *item = list.items + i * item_bytes;
-        if ((i > 0 && !accept_char(reader, ',')) ||
-            (is_map && !(read_text(reader, (void *)item) && accept_char(reader, ':'))) ||
-            !read_into(reader, field, parent, item + key_bytes))
+    } list = {.items = model_arena_alloc(reader->arena, count, item_bytes)};
+    for (size_t i = 0; i < count; i++) {
+        char *item = list.items + list.count * item_bytes;
+        if (i > 0 && !accept_char(reader, ','))
             return false;
+        const size_t begin = reader->at;
+        if ((!is_map || (read_text(reader, (void *)item) && accept_char(reader, ':'))) &&
+            read_into(reader, field, parent, item + key_bytes)) {
+            list.count++;
+        } else { /* It must not hide the others, which may be finalizers or a volume's pin. */
+            note_invalid(parent, field, field->name);
+            reader->at = json_skip_value(reader->text, begin);
+        }
     }
     if (is_map)
         qsort(list.items, list.count, item_bytes, compare_entries);

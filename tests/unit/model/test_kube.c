@@ -59,6 +59,22 @@ START_TEST(an_invalid_field_is_named_and_skipped)
 }
 END_TEST
 
+START_TEST(an_invalid_item_does_not_hide_the_others)
+{
+    static const char *const values[] = {"7", "null", "[\"x\",1]", "{\"x\":\"y\",\"z\":1}"};
+    buf_auto_t text = BUF_INIT;
+    buf_printf(&text,
+               "{\"annotations\":{\"a\":\"1\",\"b\":%s,\"c\":\"3\"},\"finalizers\":[\"f\",%s],"
+               "\"name\":\"n\"}",
+               values[_i], values[_i]);
+    KUBE_LOCAL(object_meta, meta, bytes_of_buf(&text));
+    ck_assert_str_eq(meta->invalid_field, "annotations");
+    ck_assert(meta->annotations.count == 2 && meta->finalizers.count == 1);
+    ck_assert_str_eq(model_pairs_text(&meta->annotations, "c"), "3");
+    ck_assert_str_eq(meta->name, "n");
+}
+END_TEST
+
 struct object {
     struct bytes body;
     struct memo *memo;
@@ -136,6 +152,7 @@ int main(void)
     tcase_add_test(tcase, every_class_of_field_is_decoded);
     tcase_add_test(tcase, a_missing_field_has_its_default);
     tcase_add_loop_test(tcase, an_invalid_field_is_named_and_skipped, 0, 6);
+    tcase_add_loop_test(tcase, an_invalid_item_does_not_hide_the_others, 0, 4);
     tcase_add_loop_test(tcase, an_ignored_field_may_have_any_type, 0, 2);
     tcase_add_test(tcase, damaged_text_is_safe);
     tcase_add_test(tcase, a_value_is_shared_until_it_is_evicted);
