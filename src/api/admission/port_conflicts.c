@@ -267,13 +267,25 @@ static bool may_have_host_ports(struct bytes body)
            memmem(body.data, body.size_bytes, "hostNetwork", strlen("hostNetwork")) != NULL;
 }
 
+/* Returns false if there is nothing more to check. Ports that cannot be read are not allowed. */
+static bool decode_host_ports(struct bytes body, struct model_workload *ret_workload,
+                              struct buf *reason)
+{
+    struct error error = ERROR_INIT;
+    if (!may_have_host_ports(body))
+        return false;
+    if (model_workload_decode(body, ret_workload, &error) == 0)
+        return true;
+    buf_printf(reason, "its host ports cannot be checked: %s", error.message);
+    return false;
+}
+
 static void check_host_ports(struct write_check *check)
 {
     struct model_workload workload, stored = {.host_ports_count = 0};
     const struct store_object *object = core_get(check->core, check->key);
     struct error ignored = ERROR_INIT;
-    if (check->is_by_owner || !may_have_host_ports(check->body) ||
-        model_workload_decode(check->body, &workload, &ignored) < 0)
+    if (check->is_by_owner || !decode_host_ports(check->body, &workload, &check->reason))
         return;
     bool is_stored = workload.host_ports_count > 0 && object != NULL &&
                      model_workload_decode(object->body, &stored, &ignored) == 0;
@@ -341,10 +353,9 @@ bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after
     struct model_workload was = {.host_ports_count = 0}, is = {.host_ports_count = 0};
     struct error ignored = ERROR_INIT;
     struct write_check check = {.api = api, .core = api->host.core};
-    if (model_workload_decode(after, &is, &ignored) < 0)
-        return false;
-    const bool has_before =
-        is.host_ports_count > 0 && model_workload_decode(before, &was, &ignored) == 0;
+    const bool has_before = decode_host_ports(after, &is, &check.reason) &&
+                            is.host_ports_count > 0 &&
+                            model_workload_decode(before, &was, &ignored) == 0;
     check.namespace_name = is.namespace_name;
     for (size_t i = 0; i < is.host_ports_count && check.reason.size_bytes == 0; i++)
         if (!has_host_port(&was, &is.host_ports[i]))

@@ -8,8 +8,10 @@
 #include "api/token.h"
 #include "base/array.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "src/api/admission/port_conflicts.h"
 #include "src/api/api_internal.h"
 #include "tests/unit/api/client.h"
 
@@ -544,6 +546,16 @@ START_TEST(a_host_port_does_not_take_the_port_of_a_service)
 }
 END_TEST
 
+START_TEST(host_ports_that_cannot_be_read_are_not_allowed)
+{
+    static const char pod[] =
+        "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"," HOST_PORT("\"nodeName\":7,", 6443) "}";
+    buf_auto_t reason = BUF_INIT;
+    ck_assert(exposure_is_gained(rig.api, bytes_of_string("{}"), bytes_of_string(pod), &reason));
+    ck_assert_ptr_nonnull(strstr(buf_text(&reason), "cannot be checked"));
+}
+END_TEST
+
 #define OLD_BALANCER "/api/v1/namespaces/default/services/old"
 
 START_TEST(a_tenant_cannot_wait_for_the_port_of_a_service)
@@ -588,6 +600,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_apply_does_not_lend_privileges_to_a_container_of_a_tenant, 0, 2);
     tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);
     tcase_add_test(tcase, a_host_port_does_not_take_the_port_of_a_service);
+    tcase_add_test(tcase, host_ports_that_cannot_be_read_are_not_allowed);
     tcase_add_test(tcase, a_tenant_cannot_wait_for_the_port_of_a_service);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
