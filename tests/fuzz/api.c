@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     static struct rig_connection connections[CONNECTIONS_COUNT];
     rig_init(&rig);
     for (size_t i = 0; i < CONNECTIONS_COUNT; i++)
-        rig_connect(&rig, &connections[i]);
+        rig_connect_as(&rig, &connections[i], i + 1 < CONNECTIONS_COUNT ? RIG_LOCAL : RIG_GUARDED);
     for (int steps = 0; steps < STEPS_MAX && size_bytes >= 3; steps++) {
         uint8_t operation = data[0];
         size_t taken_bytes = (size_t)data[1] << 8 | data[2];

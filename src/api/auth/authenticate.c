@@ -502,7 +502,7 @@ void access_authenticate(struct api_request *request)
         authenticate_bearer(request);
     else if (request->client.from_peer)
         authenticate_peer(request);
-    else
+    else if (request->client.local)
         set_owner(user, "root");
     access_promote(request->api, user);
     request->caller = *user;

@@ -891,7 +891,7 @@ static void transport_abort(void *context)
 
 void rig_connect(struct rig *rig, struct rig_connection *connection)
 {
-    rig_connect_as(rig, connection, RIG_KEY_FILE);
+    rig_connect_as(rig, connection, RIG_LOCAL);
 }
 
 void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_listener listener)

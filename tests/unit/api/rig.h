@@ -102,8 +102,8 @@ struct rig {
     void (*on_send)(const struct effect *effect);
 };
 
-/* How a client connects: with the key file, as local root, over TLS, or as a peer. */
-enum rig_listener { RIG_KEY_FILE, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
+/* How a client connects: in an unspecified way, as local root, over TLS, or as a peer. */
+enum rig_listener { RIG_UNSPECIFIED, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
 
 struct rig_connection {
     struct rig *rig;

@@ -251,7 +251,7 @@ START_TEST(connections_have_a_limit)
 {
     static struct rig_connection many[API_CONNECTIONS_REMOTE_MAX];
     for (size_t i = 0; i < API_CONNECTIONS_REMOTE_MAX; i++) {
-        rig_connect(&rig, &many[i]);
+        rig_connect_as(&rig, &many[i], RIG_GUARDED);
         ck_assert_int_eq(many[i].connection != NULL, i < API_CONNECTIONS_REMOTE_MAX - 1);
     }
     for (size_t i = 0; i < API_CONNECTIONS_REMOTE_MAX; i++)
@@ -317,6 +317,15 @@ END_TEST
 
 /* ---- per-client resource limits */
 
+#define AS_ADMIN "Shoal-User: admin * ann\r\n"
+
+/* The limits do not apply to root on this node. */
+static void reconnect_as(enum rig_listener listener)
+{
+    rig_hang_up(&connection);
+    rig_connect_as(&rig, &connection, listener);
+}
+
 /* Jumps the clock forward without intermediate turns. */
 static void later(uint64_t ms)
 {
@@ -328,7 +337,8 @@ static void later(uint64_t ms)
 START_TEST(a_half_sent_request_times_out)
 {
     struct rig_connection silent;
-    rig_connect(&rig, &silent);
+    rig_connect_as(&rig, &silent, RIG_GUARDED);
+    reconnect_as(RIG_GUARDED);
     put("GET /healthz HTTP/1.1\r\nX: ");
     later(9000);
     put("more");
@@ -346,7 +356,8 @@ END_TEST
 START_TEST(a_body_that_trickles_times_out)
 {
     static const char block[20000] = {' '};
-    put("POST " DEPLOYMENTS " HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n");
+    reconnect_as(RIG_PEER);
+    put("POST " DEPLOYMENTS " HTTP/1.1\r\n" AS_ADMIN "Content-Length: 1000000\r\n\r\n");
     for (int i = 0; i < 3; i++) {
         rig_put(&connection, block, sizeof(block));
         later(110000);
@@ -363,7 +374,8 @@ END_TEST
 /* A client may read an open-ended stream slowly, but it may not stall forever. */
 START_TEST(an_unread_response_times_out)
 {
-    put("GET /api/v1/namespaces?watch=true HTTP/1.1\r\n\r\n");
+    reconnect_as(RIG_PEER);
+    put("GET /api/v1/namespaces?watch=true HTTP/1.1\r\n" AS_ADMIN "\r\n");
     later(1000000);
     ck_assert(!connection.aborted);
     connection.queued_bytes = 100;
@@ -380,8 +392,8 @@ START_TEST(the_client_using_the_most_memory_is_disconnected)
 {
     struct rig_connection greedy;
     struct rig_connection modest;
-    rig_connect(&rig, &greedy);
-    rig_connect(&rig, &modest);
+    rig_connect_as(&rig, &greedy, RIG_GUARDED);
+    rig_connect_as(&rig, &modest, RIG_GUARDED);
     modest.queued_bytes = (size_t)1 << 20;
     greedy.queued_bytes = (size_t)64 << 20;
     put("GET /healthz HTTP/1.1\r\n\r\n");
@@ -397,7 +409,7 @@ START_TEST(local_root_can_always_connect)
     static struct rig_connection crowd[API_CONNECTIONS_REMOTE_MAX];
     struct rig_connection local;
     for (size_t i = 0; i < API_CONNECTIONS_REMOTE_MAX; i++)
-        rig_connect(&rig, &crowd[i]);
+        rig_connect_as(&rig, &crowd[i], RIG_GUARDED);
     /* The fixture holds one connection. */
     ck_assert_ptr_null(crowd[API_CONNECTIONS_REMOTE_MAX - 1].connection);
     rig_connect_as(&rig, &local, RIG_LOCAL);
@@ -406,6 +418,15 @@ START_TEST(local_root_can_always_connect)
     later(20000);
     ck_assert(!local.aborted && crowd[0].aborted);
     rig_hang_up(&local);
+}
+END_TEST
+
+START_TEST(only_a_local_client_is_root)
+{
+    reconnect_as(RIG_UNSPECIFIED);
+    put("GET " PODS " HTTP/1.1\r\n\r\n");
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 401);
 }
 END_TEST
 
@@ -437,6 +458,7 @@ int main(void)
     tcase_add_test(tcase, an_unread_response_times_out);
     tcase_add_test(tcase, the_client_using_the_most_memory_is_disconnected);
     tcase_add_test(tcase, local_root_can_always_connect);
+    tcase_add_test(tcase, only_a_local_client_is_root);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
