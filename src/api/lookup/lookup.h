@@ -16,8 +16,6 @@ size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uin
 /* Like `core_get`. Also returns NULL if the names cannot be those of an object. */
 const struct store_object *lookup_get(const struct core *core, const struct model_kind_info *kind,
                                       const char *namespace_name, const char *name);
-bool lookup_object(const struct core *core, const struct model_kind_info *kind,
-                   const char *namespace_name, const char *name, struct store_object *ret_object);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
  * stay sealed, so they are not valid base64. */
 json_t *present_body(struct api *api, const struct store_object *object);

@@ -29,15 +29,6 @@ const struct store_object *lookup_get(const struct core *core, const struct mode
                : NULL;
 }
 
-bool lookup_object(const struct core *core, const struct model_kind_info *kind,
-                   const char *namespace_name, const char *name, struct store_object *ret_object)
-{
-    const struct store_object *object = lookup_get(core, kind, namespace_name, name);
-    if (object != NULL)
-        *ret_object = *object;
-    return object != NULL;
-}
-
 json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind)
 {
     struct model_key key;

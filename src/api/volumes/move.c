@@ -127,17 +127,18 @@ static void abandon(void *state)
 
 /* ---- The request */
 
-/* Looks up the PVC in the request. Returns false after sending an error response. */
-static bool find_pvc(struct api_request *request, struct store_object *ret_pvc)
+/* Returns the PVC in the request, or NULL after sending an error response. */
+static const struct store_object *find_pvc(struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
     const char *name = request_query(request, "claim");
-    if (name != NULL &&
-        lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
-                      namespace_name != NULL ? namespace_name : "default", name, ret_pvc))
-        return true;
-    respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
-    return false;
+    const struct store_object *pvc =
+        name == NULL ? NULL
+                     : lookup_get(request->api->host.core, &model_kind_persistentvolumeclaim,
+                                  namespace_name != NULL ? namespace_name : "default", name);
+    if (pvc == NULL)
+        respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
+    return pvc;
 }
 
 /* Returns the live node named in the request, or 0 after sending an error response. */
@@ -155,14 +156,14 @@ static uint64_t find_target(struct api_request *request)
 static void submit_move(struct api_request *request, struct volume_request wanted)
 {
     struct api *api = request->api;
-    struct store_object pvc;
-    if (!find_pvc(request, &pvc))
+    const struct store_object *pvc = find_pvc(request);
+    if (pvc == NULL)
         return;
     struct move *move =
         request_suspend(request, sizeof(*move), (struct pending){.release = abandon});
     *move = (struct move){.request = request, .wanted = wanted};
     move->wanted.ticket = ++api->request_seed;
-    TEXT_COPY(move->pvc, pvc.key);
+    TEXT_COPY(move->pvc, pvc->key);
     if (copies(move)) {
         request->pending.due = on_progress;
         request->pending.due_boot_ms = api_now(api).boot_ms + PROGRESS_MS;
@@ -216,12 +217,12 @@ void volumes_precopy(struct api_request *request)
 
 void volumes_copy(struct api_request *request)
 {
-    struct store_object pvc;
+    const struct store_object *pvc = find_pvc(request);
     struct model_binding binding;
     uint64_t to = relay_self(request->api);
-    if (!find_pvc(request, &pvc))
+    if (pvc == NULL)
         return;
-    if (binding_find(request->api, &pvc, &binding) && !binding.anywhere)
+    if (binding_find(request->api, pvc, &binding) && !binding.anywhere)
         to = binding.moving_to != 0 ? binding.moving_to : binding.node;
     if (to == relay_self(request->api))
         submit_move(request, (struct volume_request){.verb = VOLUME_MOVE_FINISH});

@@ -238,12 +238,12 @@ static void respond_result(struct api_request *request, json_t *json, const stru
 static json_t *with_backups(const struct api_request *request, const char *claim_key, json_t *plan)
 {
     struct model_key key;
-    struct store_object pvc;
+    const struct store_object *pvc;
     JSON_ARRAY_FOREACH (claim, field_at(plan, "claims"))
         if (model_key_parse(claim_key, &key) &&
-            lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
-                          key.namespace_name, field_text(claim, "name"), &pvc))
-            offsite_add_time(request->api, &pvc, claim);
+            (pvc = lookup_get(request->api->host.core, &model_kind_persistentvolumeclaim,
+                              key.namespace_name, field_text(claim, "name"))) != NULL)
+            offsite_add_time(request->api, pvc, claim);
     return plan;
 }
 
