@@ -140,6 +140,9 @@ static void take_proposal(struct core *core, uint64_t sender, const struct commi
     const char *key = keys->own;
     enum store_outcome outcome = store_outcome_of(core->store, key, commit->record.version);
     const struct preferred coordinator = coordinator_of(core, keys);
+    if (outcome == STORE_OUTCOME_UNKNOWN &&
+        store_has_bypassed(core->store, key, &commit->record, commit->base_precedence))
+        outcome = STORE_OUTCOME_LOST;
     coordinator_note_absences(core);
     if (outcome == STORE_OUTCOME_WON) {
         respond(core, sender, keys, commit, WIRE_COMMIT_VERDICT_ACCEPTED);

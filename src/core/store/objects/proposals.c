@@ -98,6 +98,14 @@ enum store_outcome store_outcome_of(const struct store *store, const char *key,
                : outcome;
 }
 
+bool store_has_bypassed(const struct store *store, const char *key,
+                        const struct wire_object *record, uint64_t base_precedence)
+{
+    const struct version *last = descend(store, key, record->version);
+    return last != NULL && !last->deleted && memcmp(last->view.uid, record->uid, 16) == 0 &&
+           last->precedence <= base_precedence && base_precedence < record->precedence;
+}
+
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
                          struct wire_version version, uint64_t precedence)
 {

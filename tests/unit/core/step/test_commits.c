@@ -196,6 +196,28 @@ START_TEST(a_lost_verdict_does_not_turn_into_a_conflict)
 }
 END_TEST
 
+/* The coordinator writes twice as a controller does, and the versions are too large for its
+ * history. Either the first proposal or its verdict is lost. */
+START_TEST(a_repeated_proposal_is_a_conflict_only_if_it_was_not_accepted)
+{
+    const bool is_accepted = _i == 1;
+    create();
+    isolate(a, true);
+    c.cut[a][first] = !is_accepted;
+    uint64_t request = swap(a, "{\"n\":1}");
+    cluster_run(&c, 10);
+    isolate(first, true);
+    for (int i = 0; i < 2; i++) {
+        buf_auto_t body = BUF_INIT;
+        buf_printf(&body, "{\"n\":\"%0300000d\"}", i);
+        cluster_write(&c, first, CORE_APPLY, KEY, buf_text(&body), CORE_ACK_LOCAL, 0);
+    }
+    cluster_run(&c, 10);
+    cluster_cut(&c, a, first, false);
+    ck_assert_int_eq(await(request, 300), is_accepted ? ERROR_TIMEOUT : ERROR_CONFLICT);
+}
+END_TEST
+
 START_TEST(conditional_writes_wait_for_the_verdict_on_a_dead_coordinator)
 {
     create();
@@ -893,6 +915,7 @@ int main(void)
     tcase_add_test(tcase, a_fetch_brings_the_version_of_the_coordinator);
     tcase_add_test(tcase, a_write_is_confirmed_only_once_the_successor_has_it);
     tcase_add_test(tcase, a_lost_verdict_does_not_turn_into_a_conflict);
+    tcase_add_loop_test(tcase, a_repeated_proposal_is_a_conflict_only_if_it_was_not_accepted, 0, 2);
     tcase_add_test(tcase, conditional_writes_wait_for_the_verdict_on_a_dead_coordinator);
     tcase_add_test(tcase, a_new_coordinator_fetches_the_key_first);
     tcase_add_loop_test(tcase, an_object_and_its_status_have_one_winner, 0, 9);

@@ -41,6 +41,10 @@ enum store_outcome {
 /* O(log n + history) for each version that is newer than `version`. */
 enum store_outcome store_outcome_of(const struct store *store, const char *key,
                                     struct wire_version version);
+/* Returns true if the precedence of the newer versions shows that they do not descend from the
+ * proposed `record`. This needs no history, which a large object lacks. */
+bool store_has_bypassed(const struct store *store, const char *key,
+                        const struct wire_object *record, uint64_t base_precedence);
 /* For a version that a coordinator has accepted. Returns true if it has lost, or if the history
  * does not show that it has survived a change of the term. */
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
