@@ -480,12 +480,11 @@ static bool is_synced(const struct ingress_proxy *ingress_proxy)
            agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS;
 }
 
-/* Returns true if the port is kept for a namespace that has replaced its Service with a route. */
 static bool is_handed_over(const struct agent *agent, uint16_t port)
 {
-    char owner[PODNET_NAMESPACE_BYTES];
-    return podnet_find_port_owner(agent->podnet, IPPROTO_TCP, port, owner) &&
-           services_namespace_has_routes(core_services(agent->core), owner);
+    char owner[PODNET_NAMESPACE_BYTES] = "";
+    podnet_find_port_owner(agent->podnet, IPPROTO_TCP, port, owner);
+    return services_routes_may_take_port(core_services(agent->core), owner);
 }
 
 /* Chooses the Ingress ports, and returns true if they changed. Skips ports that a Service uses,
@@ -500,7 +499,6 @@ static bool choose_ports(struct ingress_proxy *ingress_proxy)
                     services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;
         const bool is_withheld = open &&
                                  podnet_is_proxy_port_taken(ingress_proxy->agent->podnet, i) &&
-                                 services_routes_are_by_tenants(services) &&
                                  !is_handed_over(ingress_proxy->agent, all[i]);
         uint16_t port = open && !is_withheld ? all[i] : 0;
         changed |= port != ingress_proxy->ports[i] || is_withheld != ingress_proxy->is_withheld[i];

@@ -128,14 +128,14 @@ bool services_routes_are_by_tenants(const struct services *services)
     return true;
 }
 
-bool services_namespace_has_routes(const struct services *services, const char *namespace_name)
+bool services_routes_may_take_port(const struct services *services, const char *owner)
 {
     for (size_t i = 0; i < services->ingresses.records_count; i++) {
         const struct ingress_record *record = services->ingresses.records[i];
         struct model_key key;
         if (ingress_record_needs_ports(record) && model_key_parse(record->key, &key) &&
-            string_equal(key.namespace_name, namespace_name))
+            string_equal(key.namespace_name, owner))
             return true;
     }
-    return false;
+    return !services_routes_are_by_tenants(services);
 }

@@ -360,6 +360,31 @@ START_TEST(an_edit_does_not_inherit_the_age_of_its_service)
 END_TEST
 
 static const struct {
+    const char *is_by_tenant, *class_name, *owner;
+    bool is_allowed;
+} handovers[] = {
+    {"true", "nginx", "default", true},    {"true", "nginx", "other", false},
+    {"true", "nginx", "", false},          {"false", "nginx", "other", true},
+    {"true", "foreign", "default", false},
+};
+
+START_TEST(a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator)
+{
+    char body[300] = "{'spec':{'controller':'example.com/other'}}";
+    struct world world = begin();
+    put_quoted(&world, "ingressclasses.networking.k8s.io//foreign", 8, 5, body);
+    TEXT_FORMAT(body,
+                "{'apiVersion':'networking.k8s.io/v1','kind':'Ingress','metadata':{'name':'a',"
+                "'namespace':'default'},'shoal':{'tenant':%s},'spec':{'ingressClassName':'%s'}}",
+                handovers[_i].is_by_tenant, handovers[_i].class_name);
+    put_quoted(&world, INGRESS_KEY, 9, 30, body);
+    ck_assert(services_routes_may_take_port(look(&world), handovers[_i].owner) ==
+              handovers[_i].is_allowed);
+    end(&world);
+}
+END_TEST
+
+static const struct {
     const char *port, *taken;
 } agent_ports[] = {
     {"'port':7600", "host port 7600 is used by Shoal's agents"},
@@ -774,6 +799,8 @@ int main(void)
                         ARRAY_LENGTH(sharings));
     tcase_add_test(tcase, the_services_of_an_address_are_limited);
     tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
+    tcase_add_loop_test(tcase, a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator,
+                        0, ARRAY_LENGTH(handovers));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

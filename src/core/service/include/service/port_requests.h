@@ -31,7 +31,8 @@ struct port_request service_port_request(const struct service *service,
 bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json);
 /* Returns true if tenants have created all served Ingresses and Gateways. O(n). */
 bool services_routes_are_by_tenants(const struct services *services);
-/* Returns true if an Ingress or Gateway of the namespace needs the proxy's ports. */
-bool services_namespace_has_routes(const struct services *services, const char *namespace_name);
+/* Returns true if the proxy may have a port that a node still keeps for the namespace `owner`: an
+ * Ingress or Gateway is that namespace's own, or an administrator's. O(n). */
+bool services_routes_may_take_port(const struct services *services, const char *owner);
 
 #endif
