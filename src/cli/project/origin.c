@@ -84,24 +84,49 @@ static bool takes_record(const struct project *project, const struct cli_argumen
                : is_in_files(project, object);
 }
 
+static bool lacks_record(const struct project *project, const json_t *object)
+{
+    const struct model_kind_info *kind = project_kind(object);
+    return (compose_is_workload(kind) || kind->owns_volume_data) &&
+           project_annotation(object, ANNOTATION_DIRECTORY)[0] == '\0' &&
+           project_find(project->compose->objects, object) != NULL;
+}
+
 /* The record is not in the manifests, so that another checkout makes no new revision and runs no
- * Job again. */
-void origin_record(const struct project *project, const struct cli_arguments *arguments)
+ * Job again. `arguments` is NULL for a rollback, which changes no existing record. */
+static void write_records(const struct project *project, const struct cli_arguments *arguments,
+                          const char *directory)
 {
     struct error error = ERROR_INIT;
-    const char *directory = project->compose->directory;
     json_auto_t *objects = NULL, *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
                                                     ANNOTATION_DIRECTORY, directory);
-    if (!project->compose->has_directory_name || patch == NULL)
-        return;
-    int result = project_list(project, &objects, &error);
+    int result = patch != NULL ? project_list(project, &objects, &error) : 0;
     JSON_ARRAY_FOREACH (object, objects) {
-        if (result == 0 && takes_record(project, arguments, object) &&
+        if (result == 0 &&
+            (arguments != NULL ? takes_record(project, arguments, object)
+                               : lacks_record(project, object)) &&
             !string_equal(project_annotation(object, ANNOTATION_DIRECTORY), directory))
             result = project_write(project, "PATCH", object, PATCH_MERGE, patch, &error);
     }
     if (result < 0) {
         error_prefix(&error, "cannot record the project's directory");
         output_warning(project->cli, error.message);
+    }
+}
+
+void origin_record(const struct project *project, const struct cli_arguments *arguments)
+{
+    if (project->compose->has_directory_name)
+        write_records(project, arguments, project->compose->directory);
+}
+
+void origin_restore(const struct project *project, const json_t *before)
+{
+    JSON_ARRAY_FOREACH (object, before) { /* Workloads are listed before volumes. */
+        const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
+        if (directory[0] != '\0') {
+            write_records(project, NULL, directory);
+            return;
+        }
     }
 }

@@ -17,5 +17,8 @@ int origin_check(const struct project *project, const struct cli_arguments *argu
 /* Records the directory in the volumes and in the workloads that the files have. Prints a warning
  * if it fails. */
 void origin_record(const struct project *project, const struct cli_arguments *arguments);
+/* The same for what a rollback has created. A revision has no directory, so that is taken from the
+ * objects that project_list() returned `before` the rollback. */
+void origin_restore(const struct project *project, const json_t *before);
 
 #endif

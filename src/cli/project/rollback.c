@@ -9,6 +9,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/table.h"
 #include "src/cli/project/history.h"
+#include "src/cli/project/origin.h"
 #include "src/cli/project/up.h"
 
 static const struct cli_option options[] = {
@@ -90,6 +91,7 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     if (result == 0) {
         orphans = up_orphans(objects, up->project.compose->objects);
         result = up_deploy(up, objects, orphans, cause, error);
+        origin_restore(&up->project, objects);
     }
     if (result < 0 && error->code == ERROR_DENIED && up->project.writes_as_editor)
         fprintf(up->project.cli->io.err,

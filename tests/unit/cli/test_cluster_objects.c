@@ -87,6 +87,28 @@ START_TEST(claims_of_a_statefulset_are_not_pruned)
 }
 END_TEST
 
+static int open_no_blob(void *context, const struct api_blob_request *request,
+                        void (*on_more)(void *user), void *user, void **ret_blob,
+                        struct error *error)
+{
+    return error_set(error, ERROR_NOT_FOUND, "no such blob");
+}
+
+START_TEST(a_service_that_a_rollback_creates_has_the_directory_of_its_project)
+{
+    nodes[1].rig.host.images.blob_open = open_no_blob;
+    SHOAL(1, "up --wait=false -f %s",
+          fake_file(
+              "compose.yaml",
+              "services: {a: {image: a, pull_policy: never}, b: {image: b, pull_policy: never}}"));
+    const char *file = fake_file("compose.yaml", "services: {a: {image: a, pull_policy: never}}");
+    SHOAL(1, "up --wait=false -f %s", file);
+    shoal_exits(1, 1, NULL, "get deployment b");
+    SHOAL(1, "rollback --wait=false -f %s", file);
+    EXPECT_HAS(SHOAL(1, "get deployment b -o jsonpath={.metadata.annotations}"), fake_directory());
+}
+END_TEST
+
 #define SAFE(label)                                                                                \
     "{apiVersion: v1, kind: Namespace, metadata: {name: safe, labels: "                            \
     "{pod-security.kubernetes.io/" label "}}}"
@@ -199,6 +221,7 @@ int main(void)
     tcase_add_test(tcase, bad_manifests_are_rejected_with_their_place);
     tcase_add_test(tcase, an_endless_manifest_is_rejected_at_a_limit);
     tcase_add_test(tcase, claims_of_a_statefulset_are_not_pruned);
+    tcase_add_test(tcase, a_service_that_a_rollback_creates_has_the_directory_of_its_project);
     tcase_add_test(tcase, a_namespace_enforces_pod_security);
     tcase_add_test(tcase, a_namespace_is_deleted_with_its_objects);
     tcase_add_test(tcase, a_write_that_lost_is_reported);
