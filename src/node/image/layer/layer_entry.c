@@ -68,7 +68,7 @@ static int check_size(struct unpack *unpack, struct archive_entry *entry, uint64
         return error_set(error, ERROR_LIMIT, "it is larger than %llu bytes",
                          (unsigned long long)unpack->limits->file_bytes_max);
     if ((uint64_t)size > *unpack->bytes_left)
-        return error_set(error, ERROR_LIMIT, "the image unpacks to more than %llu bytes",
+        return error_set(error, ERROR_LIMIT, LAYER_OVER_BUDGET " %llu bytes",
                          (unsigned long long)unpack->limits->unpacked_bytes_max);
     *unpack->bytes_left -= (uint64_t)size;
     unpack->info.size_bytes += (uint64_t)size;

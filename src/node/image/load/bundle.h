@@ -46,6 +46,8 @@ struct bundle {
 
 void bundle_init(struct bundle *bundle, int dir_fd, const struct image_limits *limits);
 void bundle_fini(struct bundle *bundle);
+/* Fails with ERROR_NO_SPACE unless the disk keeps its reserve after `size_bytes` more. */
+int bundle_check_space(const struct bundle *bundle, uint64_t size_bytes, struct error *error);
 
 /* Reads the whole archive from `fd` and verifies each `blobs/sha256/<hex>` file against its
  * name. */

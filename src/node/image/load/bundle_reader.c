@@ -43,6 +43,15 @@ static int copy_begin(struct bundle *bundle, struct copy *copy, struct error *er
     return 0;
 }
 
+int bundle_check_space(const struct bundle *bundle, uint64_t size_bytes, struct error *error)
+{
+    struct space disk;
+    if (space_of_fd(bundle->dir_fd, &disk) < 0 ||
+        (space_keeps_bytes(&disk, SPACE_PODS, size_bytes) && space_keeps_files(&disk, SPACE_PODS)))
+        return 0;
+    return error_set_errno(error, ENOSPC, "the image " SPACE_TOO_LITTLE);
+}
+
 static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, size_t size_bytes,
                     struct error *error)
 {
@@ -50,6 +59,8 @@ static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, 
     if (bundle->bytes > bundle->bytes_max)
         return error_set(error, ERROR_LIMIT, "the archive's contents exceed %llu bytes",
                          (unsigned long long)bundle->bytes_max);
+    if (bundle_check_space(bundle, size_bytes, error) < 0)
+        return -1;
     if (files_write_behind(copy->fd, data, size_bytes, copy->size_bytes) < 0)
         return error_set_errno(error, errno,
                                "cannot write a temporary file of the image being loaded");
@@ -207,7 +218,6 @@ static int add_range(struct bundle *bundle, struct copy *copy, json_t *range, in
 {
     const char *digest = NULL;
     json_int_t offset = 0, left = 0;
-    struct space disk;
     if (json_unpack(range, "[s, I, I]", &digest, &offset, &left) < 0 || offset < 0 || left < 0)
         return error_set(error, ERROR_CORRUPT, "delta.json has an invalid range");
     fd_auto_t fd = open_range(bundle, blobs_fd, digest);
@@ -217,10 +227,6 @@ static int add_range(struct bundle *bundle, struct copy *copy, json_t *range, in
             return error_set(error, ERROR_UNAVAILABLE, "the load was canceled");
         if ((size = pread(fd, piece, min_u64((uint64_t)left, DELTA_PIECE_BYTES), offset)) <= 0)
             return error_set(error, ERROR_CORRUPT, "a range of delta.json is missing");
-        /* A few bytes of a request must not fill the disk. */
-        if (space_of_fd(copy->fd, &disk) == 0 &&
-            !space_keeps_bytes(&disk, SPACE_PODS, copy->size_bytes))
-            return error_set_errno(error, ENOSPC, "cannot store the layer");
         if (copy_add(bundle, copy, piece, (size_t)size, error) < 0)
             return -1;
     }

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
+#include "os/space.h"
 #include "src/node/image/files.h"
 #include "src/node/image/store/layer_check.h"
 #include "src/node/image/store/layer_fixup.h"
@@ -31,6 +32,7 @@ struct commit {
     const struct image_load_options *options;
     struct image_strings *warnings;
     uint64_t bytes_left;
+    bool is_limited_by_disk;
     struct commit_layer *layers;
     size_t layers_count, layers_capacity;
 };
@@ -74,8 +76,18 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
         return -1;
     const struct unpacked_source source = {
         .fd = fd, .digest = layer->digest, .diff_id = layer->diff_id};
-    return unpacked_create(commit->dir_fd, name, &source, commit->options, &commit->bytes_left,
-                           ret_info, commit->warnings, error);
+    /* The worker cannot measure the disk, so it gets a smaller budget. */
+    struct space disk;
+    if (space_of_fd(fd, &disk) == 0 && !space_keeps_bytes(&disk, SPACE_PODS, commit->bytes_left)) {
+        commit->bytes_left = space_available_bytes(&disk, SPACE_PODS);
+        commit->is_limited_by_disk = true;
+    }
+    if (unpacked_create(commit->dir_fd, name, &source, commit->options, &commit->bytes_left,
+                        ret_info, commit->warnings, error) == 0)
+        return bundle_check_space(commit->bundle, 0, error);
+    if (commit->is_limited_by_disk && strstr(error->message, LAYER_OVER_BUDGET) != NULL)
+        error_set_errno(error, ENOSPC, "the image " SPACE_TOO_LITTLE);
+    return -1;
 }
 
 /* Returns true if a stored image already pairs this blob with this diff ID. */

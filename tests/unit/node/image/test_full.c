@@ -190,6 +190,24 @@ START_TEST(a_full_disk_keeps_existing_images)
 }
 END_TEST
 
+/* The archive, or else its unpacked layer, fits only with the reserve of 1,000 KiB. */
+START_TEST(a_load_leaves_the_reserve_free)
+{
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    buf_auto_t tar = make_image(_i == 0 ? 9400 << 10 : 4700 << 10, "web:1");
+    struct image_load_result result;
+    mount_disk(10000, 1000);
+    struct image_store *store = fixture_store();
+    expect_error(load_bytes(store, &tar, NULL, &result), ERROR_NO_SPACE,
+                 _i == 0 ? "archive: the image would leave too little" : "--disk-reserve");
+    expect_objects(0, 0);
+    must_load(store, make_image(4300 << 10, "web:1"));
+    image_store_close(store);
+    unmount_disk();
+}
+END_TEST
+
 static void fill_disk(void)
 {
     static const char piece[512];
@@ -256,6 +274,7 @@ int main(void)
     tcase_add_test(cases, a_pull_is_atomic_on_a_disk_of_any_size);
     tcase_add_test(cases, a_load_is_atomic_on_a_disk_of_any_size);
     tcase_add_test(cases, a_full_disk_keeps_existing_images);
+    tcase_add_loop_test(cases, a_load_leaves_the_reserve_free, 0, 2);
     tcase_add_test(cases, images_are_removed_from_a_full_disk);
     tcase_add_test(cases, a_file_system_without_attributes_is_reported);
     return fixture_run(cases, "node/image/full");
