@@ -306,9 +306,7 @@ static int store_directory(struct archiver *archiver, const struct repository_so
 static int store_source(struct archiver *archiver, const struct repository_source *source,
                         wall_ms_t time_ms)
 {
-    struct stat status = {.st_mode = S_IFREG | 0600,
-                          .st_size = (off_t)source->contents.size_bytes,
-                          .st_mtim = rfc3339_from_ms(time_ms)};
+    struct stat status = {.st_mode = S_IFREG | 0600, .st_mtim = rfc3339_from_ms(time_ms)};
     if (source->contents.data == NULL && fstat(source->fd, &status) < 0)
         return record_fail(archiver->error, errno, "examine", source->name);
     if (S_ISDIR(status.st_mode))
@@ -317,10 +315,12 @@ static int store_source(struct archiver *archiver, const struct repository_sourc
         return error_set(archiver->error, ERROR_INVALID, "%s is not a regular file", source->name);
     begin_entry(archiver, source->name, &status);
     int result = 0;
+    uint64_t size_bytes = (uint64_t)status.st_size;
     if (source->contents.data != NULL)
-        result = chunker_store_bytes(&archiver->chunker, source->contents, archiver->error);
+        result = chunker_store_bytes(&archiver->chunker, source, &size_bytes, archiver->error);
     else if (!reuse_content(archiver))
         result = read_content(archiver, source->fd);
+    archiver->entry.status.st_size = (off_t)size_bytes;
     return result < 0 ? -1 : add_entry(archiver);
 }
 

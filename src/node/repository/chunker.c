@@ -1,9 +1,11 @@
 #include "src/node/repository/chunker.h"
 
 #include <errno.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/node/dirtree/record.h"
 #include "src/node/repository/format/json_scan.h"
 
@@ -108,16 +110,42 @@ int chunker_store_file(struct chunker *chunker, int fd, uint64_t size_bytes, con
     return 0;
 }
 
-int chunker_store_bytes(struct chunker *chunker, struct bytes contents, struct error *error)
+/* Takes bytes from `piece`, and then from `source`. Only the end of the file leaves the chunk
+ * shorter than `wanted_bytes`. */
+static int fill_chunk(const struct repository_source *source, struct bytes *piece, uint8_t *chunk,
+                      size_t wanted_bytes, size_t *ret_size_bytes, struct error *error)
+{
+    for (*ret_size_bytes = 0; *ret_size_bytes < wanted_bytes;) {
+        if (piece->size_bytes == 0 && source->read != NULL &&
+            source->read(source->context, piece, error) < 0)
+            return -1;
+        const size_t taken_bytes = min_u64(piece->size_bytes, wanted_bytes - *ret_size_bytes);
+        if (taken_bytes == 0)
+            break;
+        memcpy(chunk + *ret_size_bytes, piece->data, taken_bytes);
+        *piece = (struct bytes){piece->data + taken_bytes, piece->size_bytes - taken_bytes};
+        *ret_size_bytes += taken_bytes;
+    }
+    return 0;
+}
+
+int chunker_store_bytes(struct chunker *chunker, const struct repository_source *source,
+                        uint64_t *ret_size_bytes, struct error *error)
 {
     struct id id;
+    struct bytes piece = source->contents;
     begin_content(chunker);
-    for (size_t at = 0, size_bytes = 0; at < contents.size_bytes; at += size_bytes) {
-        size_bytes = chunk_bytes_at(at, contents.size_bytes);
-        if (add_chunk(chunker, (struct bytes){contents.data + at, size_bytes}, &id, error) < 0)
+    *ret_size_bytes = 0;
+    for (size_t wanted_bytes = 0, size_bytes = 0; size_bytes == wanted_bytes;) {
+        wanted_bytes = chunk_bytes_at(*ret_size_bytes, UINT64_MAX);
+        uint8_t *chunk = reserve_chunk(chunker, wanted_bytes);
+        if (fill_chunk(source, &piece, chunk, wanted_bytes, &size_bytes, error) < 0 ||
+            (size_bytes > 0 &&
+             add_chunk(chunker, (struct bytes){chunk, size_bytes}, &id, error) < 0))
             return -1;
+        *ret_size_bytes += size_bytes;
     }
-    chunker->read_bytes += contents.size_bytes;
+    chunker->read_bytes += *ret_size_bytes;
     buf_append_byte(&chunker->content, ']');
     return 0;
 }
@@ -144,5 +172,7 @@ bool chunker_reuse(struct chunker *chunker, struct bytes content, uint64_t size_
 void chunker_fini(struct chunker *chunker)
 {
     buf_fini(&chunker->content);
+    if (chunker->chunk != NULL) /* It may hold Secrets. */
+        explicit_bzero(chunker->chunk, chunker->chunk_capacity_bytes);
     mem_free(chunker->chunk);
 }

@@ -21,7 +21,8 @@ struct chunker {
 /* These three replace `content`. `name` is for messages. */
 int chunker_store_file(struct chunker *chunker, int fd, uint64_t size_bytes, const char *name,
                        struct error *error);
-int chunker_store_bytes(struct chunker *chunker, struct bytes contents, struct error *error);
+int chunker_store_bytes(struct chunker *chunker, const struct repository_source *source,
+                        uint64_t *ret_size_bytes, struct error *error);
 /* Returns false unless the blobs in the JSON array `content` are intact and have this size. */
 bool chunker_reuse(struct chunker *chunker, struct bytes content, uint64_t size_bytes);
 void chunker_fini(struct chunker *chunker);

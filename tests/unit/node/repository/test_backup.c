@@ -311,6 +311,36 @@ START_TEST(files_and_strings_can_be_read_back)
 }
 END_TEST
 
+static int read_piece(void *context, struct bytes *ret_piece, struct error *error)
+{
+    struct bytes *left = context;
+    if (left->data == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "canceled");
+    *ret_piece = (struct bytes){left->data, left->size_bytes < 100001 ? left->size_bytes : 100001};
+    *left = (struct bytes){left->data + ret_piece->size_bytes,
+                           left->size_bytes - ret_piece->size_bytes};
+    return 0;
+}
+
+/* The file ends just before, at and just after the end of a chunk. */
+START_TEST(a_source_can_come_in_pieces)
+{
+    buf_auto_t text = BUF_INIT, out = BUF_INIT;
+    for (int i = 0; i < (512 << 10) - 1 + _i; i++)
+        buf_append_byte(&text, (uint8_t)(i % 251));
+    struct bytes left = {text.data + 3, text.size_bytes - 3};
+    const struct repository_source source = {"objects", .contents = {text.data, 3},
+                                             .read = read_piece, .context = &left};
+    const struct repository_backup_options options = {.sources = &source, .sources_count = 1};
+    EXPECT_OK(repository_backup(repository, &options, &result, &failure));
+    ck_assert_uint_eq(result.size_bytes, text.size_bytes);
+    EXPECT_OK(repository_read_file(repository, result.id, "objects", &out, &failure));
+    ck_assert(bytes_equal(bytes_of_buf(&out), bytes_of_buf(&text)));
+    left.data = NULL;
+    EXPECT_ERROR(repository_backup(repository, &options, &result, &failure), ERROR_UNAVAILABLE);
+}
+END_TEST
+
 START_TEST(unreliable_sources_are_not_committed_or_built_on)
 {
     atomic_bool revoked = true;
@@ -410,6 +440,7 @@ int main(void)
     tcase_add_test(small, a_prune_merges_small_files);
     tcase_add_test(small, the_reserve_stops_data_but_not_a_prune);
     tcase_add_test(small, files_and_strings_can_be_read_back);
+    tcase_add_loop_test(small, a_source_can_come_in_pieces, 0, 3);
     tcase_add_test(small, unreliable_sources_are_not_committed_or_built_on);
     tcase_add_test(small, opening_says_what_is_wrong);
     tcase_add_test(small, a_hostile_snapshot_is_rejected);

@@ -46,6 +46,10 @@ struct repository_source {
      * the call. It is not closed. */
     int fd;
     struct bytes contents; /* Otherwise: the contents of a file with mode 0600. */
+    /* If not NULL, provides what follows `contents`. A piece stays valid until the next call, and
+     * an empty one ends the file. */
+    int (*read)(void *context, struct bytes *ret_piece, struct error *error);
+    void *context;
 };
 
 struct repository_backup_options {
