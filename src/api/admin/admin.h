@@ -50,10 +50,11 @@ void backup_handle(struct api_request *request);
 enum reseal_step {
     RESEAL_DONE,
     RESEAL_INSTALL, /* Install the new key `ret_key`. */
-    RESEAL_WAIT,    /* Waiting for other nodes or for Secret writes; call again. */
+    RESEAL_WAIT,    /* Waiting for other nodes; call again. */
+    RESEAL_WRITING, /* The request gets its response when some Secrets are on disk. */
     RESEAL_REMOVE,  /* Remove `ret_key`, which is no longer used. */
 };
-enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);
+enum reseal_step reseal_next(struct api_request *request, struct wire_ring_key *ret_key);
 
 /* ---- credentials.c */
 /* Returns the latest expiration time of a stored credential's tokens. */

@@ -211,12 +211,12 @@ static void reseal(struct api_request *request, const struct core_request *given
 {
     struct wire_ring_key key;
     struct core_request core_request = {.ring_key = &key, .force = true};
-    enum reseal_step step = reseal_next(request->api, &key);
+    enum reseal_step step = reseal_next(request, &key);
     if (step == RESEAL_INSTALL || step == RESEAL_REMOVE) {
         core_request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
         submit(request, &core_request, 0, true);
         explicit_bzero(&key, sizeof(key));
-    } else {
+    } else if (step != RESEAL_WRITING) {
         json_t *ring = present_ring(request->api);
         json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
         respond_json(request, 200, ring);

@@ -13,7 +13,8 @@
 #include "src/api/request/pending.h"
 
 /* Secrets resealed per rotation request, to keep each request short. */
-#define OBJECTS_MAX 32
+#define OBJECTS_MAX        32
+#define RESEALED_BYTES_MAX ((size_t)4 << 20)
 
 /* ---- Resealing objects */
 
@@ -27,7 +28,7 @@ struct stale {
         struct buf sealed;
         uint64_t hlc;
     } items[OBJECTS_MAX];
-    size_t count;
+    size_t count, size_bytes;
 };
 
 /* Returns false if the object can no longer be decrypted. */
@@ -49,13 +50,28 @@ static bool reseal_object(const struct api *api, const struct store_object *obje
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }
 
+/* Remembers the result, so that each step does not read all the Secrets of earlier steps. */
+static bool is_resealed(const struct store_object *object, uint64_t fingerprint)
+{
+    static const char memo_key = 0;
+    const uint64_t *known = memo_get(object->memo, &memo_key);
+    if (known != NULL && *known == fingerprint)
+        return true;
+    if (!vault_is_sealed_with(object->body, fingerprint))
+        return false;
+    if (known == NULL)
+        memo_put(object->memo, &memo_key, mem_dup(&fingerprint, sizeof(fingerprint)),
+                 sizeof(fingerprint), mem_free);
+    return true;
+}
+
 static void collect(struct stale *stale, const char *prefix)
 {
     CORE_OBJECTS_FOREACH (object, stale->api->host.core, prefix) {
         struct buf sealed = BUF_INIT;
-        if (stale->count == OBJECTS_MAX)
+        if (stale->count == OBJECTS_MAX || stale->size_bytes >= RESEALED_BYTES_MAX)
             return;
-        if (vault_is_sealed_with(object->body, stale->fingerprint) ||
+        if (is_resealed(object, stale->fingerprint) ||
             !reseal_object(stale->api, object, &sealed) ||
             bytes_equal(bytes_of_buf(&sealed), object->body)) {
             buf_fini(&sealed);
@@ -64,12 +80,23 @@ static void collect(struct stale *stale, const char *prefix)
         stale->items[stale->count].key = mem_strdup(object->key);
         stale->items[stale->count].hlc = object->version.hlc;
         stale->items[stale->count++].sealed = sealed;
+        stale->size_bytes += sealed.size_bytes;
     }
 }
 
-/* Reseals a batch of objects with the current key. Returns the number of objects in the batch. */
-static size_t seal_some(struct api *api, uint64_t fingerprint)
+static void on_resealed(void *user, enum error_code code, const char *message, struct bytes object)
 {
+    struct api_request *request = request_resume(user);
+    if (request != NULL)
+        respond_json(request, 200,
+                     json_pack("{s:b, s:b}", "renewed", 1, "progressed", code == ERROR_NONE));
+}
+
+/* Reseals a batch of objects with the current key, and returns their number. `caller` waits for the
+ * last write, so that batches do not pile up in memory. */
+static size_t seal_some(struct api_request *caller, uint64_t fingerprint)
+{
+    struct api *api = caller->api;
     MEM_AUTO struct stale *stale = MEM_NEW(struct stale);
     stale->api = api;
     stale->fingerprint = fingerprint;
@@ -89,7 +116,10 @@ static size_t seal_some(struct api *api, uint64_t fingerprint)
                                              .body = {sealed->data, sealed->size_bytes},
                                              .precondition_hlc = stale->items[i].hlc};
         /* A concurrent write used the new key, and the next step retries other failures. */
-        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
+        if (i + 1 < count)
+            api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
+        else
+            api->host.submit(api->host.context, &request, on_resealed, request_await(caller, true));
         buf_fini(sealed);
         mem_free(stale->items[i].key);
     }
@@ -98,8 +128,9 @@ static size_t seal_some(struct api *api, uint64_t fingerprint)
 
 /* ---- Rotation steps */
 
-enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
+enum reseal_step reseal_next(struct api_request *request, struct wire_ring_key *ret_key)
 {
+    struct api *api = request->api;
     const struct data_key_step step = core_data_key_step(api->host.core);
     if (step.action == DATA_KEY_INSTALL) {
         api->host.keys->generate(api->host.context, ret_key);
@@ -108,8 +139,10 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
     }
     if (step.action == DATA_KEY_DEFER)
         return RESEAL_DONE;
-    if (step.action == DATA_KEY_WAIT || seal_some(api, step.fingerprint) > 0)
+    if (step.action == DATA_KEY_WAIT)
         return RESEAL_WAIT;
+    if (seal_some(request, step.fingerprint) > 0)
+        return RESEAL_WRITING;
     *ret_key =
         (struct wire_ring_key){.purpose = WIRE_KEY_PURPOSE_DATA, .fingerprint = step.removable};
     return step.removable != 0 ? RESEAL_REMOVE : RESEAL_DONE;

@@ -149,6 +149,8 @@ static int repeat_step(struct rotation *rotation, const char *action, const char
             return -1;
         if (!field_true(response, "renewed"))
             return 0;
+        if (field_true(response, "progressed"))
+            rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
         if (!wait_to_retry(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
                              "timed out %s; run `shoal key rotate` again to resume", what);

@@ -230,6 +230,25 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
 }
 END_TEST
 
+START_TEST(large_secrets_are_resealed_a_few_at_a_time)
+{
+    for (int i = 0; i < 6; i++) {
+        buf_auto_t body = BUF_INIT;
+        buf_printf(&body, "{\"metadata\":{\"name\":\"s%d\"},\"data\":{\"k\":\"%0900000d\"}}", i, 0);
+        again("POST", "/api/v1/namespaces/default/secrets", buf_text(&body), 201);
+    }
+    for (int rotation = 0; rotation < 2; rotation++) {
+        int steps_count = 0;
+        rig.data_key++;
+        for (int i = 0; i < 5; i++) {
+            again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
+            steps_count += field_true(response.json, "progressed");
+        }
+        ck_assert_int_eq(steps_count, 2);
+    }
+}
+END_TEST
+
 START_TEST(an_old_cluster_key_is_a_problem)
 {
     char body[64];
@@ -429,6 +448,7 @@ int main(void)
     tcase_add_test(tcase, a_watch_reports_new_authorities);
     tcase_add_test(tcase, an_old_cluster_key_is_a_problem);
     tcase_add_test(tcase, the_settings_of_a_namespace_cause_no_warning);
+    tcase_add_test(tcase, large_secrets_are_resealed_a_few_at_a_time);
     tcase_add_test(tcase, a_secret_keeps_the_version_of_its_last_change);
     tcase_add_test(tcase, a_pod_of_the_implicit_account_has_its_uid);
     tcase_add_loop_test(tcase, new_authorities_raise_the_resource_version, 0, 3);
