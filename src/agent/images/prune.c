@@ -6,6 +6,7 @@
 #include "image/store.h"
 #include "os/space.h"
 #include "shoal/quarantine.h"
+#include "model/kind.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
 #include "src/agent/images/loaded_images.h"
@@ -148,6 +149,9 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
     prune->before_wall_s = before_wall_s;
     /* Quarantined objects keep their images too. */
     CORE_OBJECTS_FOREACH (object, prune->agent->core, "", .is_raw = true) {
+        const struct model_kind_info *kind = model_key_kind(object->key);
+        if (kind != NULL && kind->sealed)
+            continue;
         add_body(&prune->wanted, object->body);
         core_each_version(prune->agent->core, object->key, add_version, prune);
     }
