@@ -3,6 +3,10 @@
 #define SHOAL_DURABILITY_H
 
 #include "shoal/core.h"
+#include "store/memory.h"
+
+/* Lets large objects stay on disk. Call it before `core_restore`. */
+void core_use_memory(struct core *core, struct store_memory memory);
 
 /* Returns true if a client, a peer or a controller may be waiting for an object to reach this
  * node's disk. The result affects only latency: the core relies on a write only after

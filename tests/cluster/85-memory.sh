@@ -55,3 +55,39 @@ case_low_memory_evicts_by_request_and_priority() {
     reset_spare
     then_clean
 }
+
+_api_of_m6() { machine_exec m6 curl -sSf --unix-socket /run/shoal/shoal.sock "http://shoal/api/v1/namespaces/default/$1" "${@:2}"; }
+_process_of_m6() { cat "/proc/$(machine_spawned_pid m6 agent)/$1"; }
+_agent_of_m6_is_small() { _process_of_m6 status | awk '/^RssAnon/ { small = $2 < 48000 } END { exit !small }'; }
+# LMDB's own mapping stays readable.
+_m6_has_closed_its_objects() { [[ $(_process_of_m6 maps | grep -c 'r--s.*state.mdb$') == 1 ]]; }
+# _large_object KIND NAME: prints an object of 800 KB whose data begins with its name, which has four characters.
+_large_object() { printf '{"apiVersion":"v1","kind":"%s","metadata":{"name":"%s"},"data":{"k":"%s%0800000d"}}' "$1" "$2" "$2" 0; }
+
+case_large_objects_stay_on_disk_and_are_verified() {
+    local name offset
+    given_cluster
+    machine_agent_start m6
+    cluster_await_agent m6
+    for name in c{100..169}; do
+        _large_object ConfigMap "$name" | _api_of_m6 configmaps -H 'Content-Type: application/json' -d @- -o /dev/null
+    done
+    _large_object Secret last | _api_of_m6 secrets -H 'Content-Type: application/json' -d @- -o /dev/null
+    machine_exec m6 shoal key rotate
+    expect_soon 20 "the objects have left the heap" _agent_of_m6_is_small
+    machine_signal m6 agent KILL
+    machine_agent_start m6
+    cluster_await_agent m6
+    expect_soon 20 "the objects stay out of the heap" _agent_of_m6_is_small
+    expect_equal "the Secret" last0000 "$(_api_of_m6 secrets/last | jq -r '.data.k[:8]')"
+
+    expect_soon 20 "no object counts as verified" _m6_has_closed_its_objects
+    expect_equal "the ConfigMap" c1680000 "$(_api_of_m6 configmaps/c168 | jq -r '.data.k[:8]')"
+    for offset in $(machine_exec m6 grep -abo c1690000 /var/lib/shoal/state.mdb | cut -d: -f1); do
+        printf x | machine_exec m6 dd of=/var/lib/shoal/state.mdb bs=1 seek="$offset" conv=notrunc status=none
+    done
+    expect_fail 52 _api_of_m6 configmaps/c169 -o /dev/null
+    expect_match "the log" 'damaged at configmaps/default/c169' "$(cat -- "$(machine_log m6 agent)")"
+    expect_soon 10 "the agent has exited" eval '! machine_spawned m6 agent'
+    reset_spare
+}

@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "image/store.h"
+#include "model/kind.h"
 #include "os/space.h"
 #include "shoal/quarantine.h"
-#include "model/kind.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
 #include "src/agent/images/loaded_images.h"

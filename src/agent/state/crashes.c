@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "disk/mapped.h"
 #include "os/thread.h"
 
 #define FILE_NAME "crashes"
@@ -136,6 +137,8 @@ static void record_stall(void)
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
     static const char what[] = "shoal: the agent crashed while processing ";
+    if (mapped_handle_fault(info))
+        return;
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
     if (counts && gettid() == crashes.loop_tid)

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "disk/mapped.h"
 #include "pool/pool.h"
 #include "seal/random.h"
 #include "shoal/durability.h"
@@ -33,6 +34,9 @@
 /* How long a write waits for concurrent ones that are still with their coordinators, so that they
  * share its commit. PostgreSQL calls this commit_delay. */
 #define COMMIT_DELAY_MS 2
+
+/* How long a large object counts as verified after it was read from the state file. */
+#define MAPPED_OPEN_MS 5000
 
 static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
@@ -99,6 +103,9 @@ void state_init(struct agent *agent)
     agent->state = MEM_NEW(struct state);
     agent_timer_init(agent, &agent->state->commit_retry);
     agent_timer_init(agent, &agent->state->commit_gather);
+    agent_timer_init(agent, &agent->state->map_timer);
+    agent_timer_init(agent, &agent->state->close_timer);
+    mapped_init();
 }
 
 static int open_with_token(struct agent *agent, const struct seal_cluster *token,
@@ -138,6 +145,23 @@ int state_open(struct agent *agent, struct error *error)
     return open_with_token(agent, NULL, error);
 }
 
+/* ---- Large objects */
+
+static void close_mapped(uv_timer_t *timer)
+{
+    if (mapped_is_used())
+        uv_timer_start(timer, close_mapped, mapped_close_some() ? 1 : MAPPED_OPEN_MS, 0);
+}
+
+static void map_committed(uv_timer_t *timer)
+{
+    const struct agent *agent = timer->data;
+    if (mapped_map_some(agent->disk, agent->state->committed_sequence))
+        uv_timer_start(timer, map_committed, 1, 0);
+    if (mapped_is_used() && !uv_is_active((uv_handle_t *)&agent->state->close_timer))
+        uv_timer_start(&agent->state->close_timer, close_mapped, MAPPED_OPEN_MS, 0);
+}
+
 /* ---- The core's tables */
 
 /* A repair cannot fetch a lost ban from a peer, which may be the banned node. Each ban therefore
@@ -170,6 +194,8 @@ static bool restore_one(void *context, struct bytes key, struct bytes value)
     copy_if_ban(restoring->agent, restoring->table, key, value);
     restoring->result =
         core_restore(restoring->agent->core, restoring->table, key, value, restoring->error);
+    mapped_note_change(disk_tables[restoring->table], key, value, 0);
+    map_committed(&restoring->agent->state->map_timer);
     return restoring->result == 0;
 }
 
@@ -178,6 +204,7 @@ int state_restore(struct agent *agent, struct error *error)
     static const enum effect_table order[] = {EFFECT_TABLE_META,       EFFECT_TABLE_HISTORY,
                                               EFFECT_TABLE_OBJECT,     EFFECT_TABLE_MEMBER,
                                               EFFECT_TABLE_ASSIGNMENT, EFFECT_TABLE_REGISTER};
+    core_use_memory(agent->core, (struct store_memory){mapped_copy, mapped_release});
     for (size_t i = 0; i < ARRAY_LENGTH(order); i++) {
         struct restoring restoring = {.agent = agent, .table = order[i], .error = error};
         if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)
@@ -224,6 +251,9 @@ void state_persist(struct agent *agent, const struct effect *effect)
     } else {
         disk_batch_delete(agent->state->filling, disk_tables[effect->table], effect->key);
     }
+    if (effect->table != EFFECT_TABLE_KEYS)
+        mapped_note_change(disk_tables[effect->table], effect->key, effect->payload,
+                           effect->sequence);
     copy_if_ban(agent, effect->table, effect->key, effect->payload);
     agent->state->filling_sequence = effect->sequence;
     commit_within(agent,
@@ -317,6 +347,8 @@ static void commit_done(void *context)
     buf_clear(&agent->state->writing_ring);
     if (agent->closing)
         return;
+    agent->state->committed_sequence = agent->state->writing_sequence;
+    map_committed(&agent->state->map_timer);
     agent_step(agent, &(struct event){.kind = EVENT_PERSISTED,
                                       .sequence = agent->state->writing_sequence});
     quarantine_committed(agent);

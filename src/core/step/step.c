@@ -15,6 +15,7 @@
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "gateway/controller.h"
+#include "shoal/durability.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/cluster_controllers.h"
 #include "src/core/step/controllers.h"
@@ -190,6 +191,11 @@ static int restore_member(struct core *core, struct bytes payload, struct error 
                          wire_verdict_name(verdict));
     member_restore(core->members, &member);
     return 0;
+}
+
+void core_use_memory(struct core *core, struct store_memory memory)
+{
+    store_use_memory(core->store, memory);
 }
 
 int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,

@@ -7,19 +7,32 @@
 /* Enough for some 3,000 typical workloads. */
 #define MEMOS_BYTES_MAX ((size_t)16 << 20)
 
-static void free_versions(struct version **list)
+static void free_versions(struct store *store, struct version **list)
 {
     while (*list != NULL) {
         struct version *next = (*list)->next;
-        object_version_free(*list);
+        object_version_free(store, *list);
         *list = next;
     }
 }
 
 void store_trim_memos(struct store *store)
 {
-    free_versions(&store->dropped_bodies);
+    free_versions(store, &store->dropped_bodies);
     memo_pool_trim(&store->memos, MEMOS_BYTES_MAX);
+}
+
+void store_use_memory(struct store *store, struct store_memory memory)
+{
+    store->memory = memory;
+}
+
+void object_version_free(struct store *store, struct version *version)
+{
+    memo_clear(&version->memo);
+    if (version->is_hosted)
+        store->memory.release(object_version_record(version).data);
+    mem_free(version);
 }
 
 void store_free_replaced(struct store *store)
@@ -30,7 +43,7 @@ void store_free_replaced(struct store *store)
     for (size_t i = 0; i < store->old_statuses_count; i++)
         intern_release(store->config.shared, store->old_statuses[i]);
     store->old_statuses_count = 0;
-    free_versions(&store->retired_versions);
+    free_versions(store, &store->retired_versions);
 }
 
 void store_begin(struct store *store)

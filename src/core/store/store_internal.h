@@ -2,6 +2,8 @@
 #ifndef SHOAL_STORE_INTERNAL_H
 #define SHOAL_STORE_INTERNAL_H
 
+#include <string.h>
+
 #include "base/arena.h"
 #include "base/memory.h"
 #include "base/trail.h"
@@ -12,6 +14,7 @@
 #include "store/assignments.h"
 #include "store/hlc.h"
 #include "store/limits.h"
+#include "store/memory.h"
 #include "store/objects.h"
 #include "store/store.h"
 #include "store/sync.h"
@@ -37,7 +40,8 @@ struct serial {
 };
 
 /* One version in a single allocation: the struct, the body, and the NUL-terminated key. A record
- * with fields that the struct cannot represent is stored verbatim in place of the body. */
+ * with fields that the struct cannot represent is stored verbatim in place of the body. A
+ * large one may be stored verbatim in the host's memory instead (store/memory.h). */
 struct version {
     struct version *next; /* The next older version. */
     struct store_object view;
@@ -50,7 +54,8 @@ struct version {
     uint32_t encoded_bytes;           /* Size of the encoded record. */
     bool deleted : 1;
     bool retired : 1;
-    bool whole : 1; /* `data` starts with the encoded record, which `view` points into. */
+    bool whole : 1;     /* `view` points into the encoded record; see `object_version_record`. */
+    bool is_hosted : 1; /* `data` starts with the address of that record. */
     bool has_namespace : 1;
     bool by_controller : 1;
     bool is_reissue : 1; /* The record has an `original`, and is therefore `whole`. */
@@ -61,10 +66,13 @@ struct version {
     uint8_t data[];
 };
 
-static inline void object_version_free(struct version *version)
+/* Returns the encoded record of a `whole` version. */
+static inline struct bytes object_version_record(const struct version *version)
 {
-    memo_clear(&version->memo);
-    mem_free(version);
+    struct bytes record = {version->data, version->encoded_bytes};
+    if (version->is_hosted)
+        memcpy(&record.data, version->data, sizeof(record.data));
+    return record;
 }
 
 /* All versions of one UID under one key. Invariant: versions are strictly descending, and a
@@ -257,10 +265,12 @@ struct store {
     struct store_persist *persists;
     size_t persists_count, persists_capacity;
     struct memo_pool memos;
+    struct store_memory memory;
     struct reader *reader;
 };
 
 /* ---- change.c */
+void object_version_free(struct store *store, struct version *version);
 void store_free_replaced(struct store *store);
 /* Invalidates earlier results. Every public function that changes the store calls this first. */
 void store_begin(struct store *store);

@@ -5,6 +5,7 @@ disk_lib = static_library('disk', files(
     'commit.c',
     'disk.c',
     'lock.c',
+    'mapped.c',
     'read.c',
     'record.c',
     'reserve.c',

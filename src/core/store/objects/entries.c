@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -129,7 +130,7 @@ void entries_fini(struct store *store)
          at = index_next(&store->entries_by_key, at)) {
         for (struct version *version = entry_at(store, id)->head; version != NULL;) {
             struct version *next = version->next;
-            object_version_free(version);
+            object_version_free(store, version);
             version = next;
         }
     }
@@ -184,49 +185,58 @@ static struct wire_object decode_whole(const struct version *version)
     struct wire_object object;
     struct wire_arena arena;
     wire_arena_init(&arena, 1);
-    enum wire_verdict verdict =
-        wire_object_decode((struct bytes){version->data, version->encoded_bytes}, &arena, &object);
+    enum wire_verdict verdict = wire_object_decode(object_version_record(version), &arena, &object);
     ASSERT(verdict == WIRE_OK);
     wire_arena_fini(&arena);
     return object;
 }
 
-/* Stores the whole encoded record, and decodes that copy so that the body points into it. */
-static void set_whole(struct version *version, const struct wire_object *object)
+static struct version *version_with(struct bytes data, const struct wire_object *object)
 {
-    struct buf buf;
-    buf_init(&buf, 0);
-    wire_object_encode(object, &buf);
-    ASSERT(buf.size_bytes == version->encoded_bytes);
-    memcpy(version->data, buf.data, buf.size_bytes);
-    buf_fini(&buf);
-    const struct wire_object own = decode_whole(version);
-    version->whole = true;
-    set_view(version, &own);
+    struct version *version =
+        mem_alloc(1, sizeof(*version) + data.size_bytes + object->key.size_bytes + 1);
+    if (data.size_bytes > 0)
+        memcpy(version->data, data.data, data.size_bytes);
+    version->view.key =
+        memcpy(version->data + data.size_bytes, object->key.data, object->key.size_bytes);
+    version->encoded_bytes = (uint32_t)wire_object_size_bytes(object);
+    return version;
 }
 
-static void set_plain(struct version *version, const struct wire_object *object)
+/* Stores the whole encoded record, and decodes that copy so that the body points into it. `host`
+ * may be NULL. */
+static struct version *new_whole(const struct wire_object *object, const struct store_memory *host)
 {
+    buf_auto_t record = BUF_INIT;
+    wire_object_encode(object, &record);
+    const uint8_t *hosted = host != NULL ? host->copy(bytes_of_buf(&record)) : NULL;
+    const struct bytes address = {(const uint8_t *)&hosted, sizeof(hosted)};
+    struct version *version =
+        version_with(hosted != NULL ? address : bytes_of_buf(&record), object);
+    ASSERT(record.size_bytes == version->encoded_bytes);
+    version->whole = true;
+    version->is_hosted = hosted != NULL;
+    const struct wire_object own = decode_whole(version);
+    set_view(version, &own);
+    return version;
+}
+
+static struct version *new_plain(const struct wire_object *object)
+{
+    struct version *version = version_with(object->body, object);
     set_view(version, object);
     version->view.body.data = version->data;
-    if (object->body.size_bytes > 0)
-        memcpy(version->data, object->body.data, object->body.size_bytes);
+    return version;
 }
 
 struct version *object_version_new(struct store *store, const struct wire_object *object)
 {
-    size_t encoded_bytes = wire_object_size_bytes(object);
-    size_t data_bytes = is_plain(object) ? object->body.size_bytes : encoded_bytes;
-    struct version *version =
-        mem_alloc(1, sizeof(*version) + data_bytes + object->key.size_bytes + 1);
-    char *key = (char *)version->data + data_bytes;
-    memcpy(key, object->key.data, object->key.size_bytes);
-    version->view.key = key;
-    version->encoded_bytes = (uint32_t)encoded_bytes;
-    if (is_plain(object))
-        set_plain(version, object);
-    else
-        set_whole(version, object);
+    const bool is_for_host = store->memory.copy != NULL &&
+                             object->body.size_bytes >= STORE_LARGE_BODY_BYTES &&
+                             store->versions_bytes >= STORE_HEAP_BYTES;
+    struct version *version = is_for_host        ? new_whole(object, &store->memory)
+                              : is_plain(object) ? new_plain(object)
+                                                 : new_whole(object, NULL);
     version->memo = (struct memo){.pool = &store->memos, .source = version->view.body.data};
     version->view.memo = &version->memo;
     return version;

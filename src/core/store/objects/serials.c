@@ -226,8 +226,8 @@ void serials_remember(struct store *store, const struct version *tombstone)
     struct wire_object record;
     struct wire_arena arena;
     wire_arena_init(&arena, 1);
-    enum wire_verdict verdict = wire_object_decode(
-        (struct bytes){tombstone->data, tombstone->encoded_bytes}, &arena, &record);
+    enum wire_verdict verdict =
+        wire_object_decode(object_version_record(tombstone), &arena, &record);
     ASSERT(verdict == WIRE_OK);
     for (size_t at = 0; at < record.other_serials.size_bytes; at += SERIAL_BYTES)
         remember_unless_live(store, tombstone->view.key,

@@ -50,7 +50,7 @@ static void keep(struct store *store, const struct wire_object *object, struct b
     if (list->size_bytes + copy->encoded_bytes > STORE_SET_ASIDE_BYTES_MAX ||
         (replaces ? object_version_compare(copy, list->objects[index]) < 0
                   : list->count == STORE_SET_ASIDE_MAX)) {
-        object_version_free(copy);
+        object_version_free(store, copy);
         return;
     }
     if (replaces)
@@ -83,7 +83,7 @@ bool set_aside_load(struct store *store, struct bytes payload)
 void set_aside_fini(struct store *store)
 {
     for (size_t i = 0; i < store->set_aside.count; i++)
-        object_version_free(store->set_aside.objects[i]);
+        object_version_free(store, store->set_aside.objects[i]);
     mem_free(store->set_aside.objects);
 }
 

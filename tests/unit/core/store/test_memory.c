@@ -9,8 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "store/loops.h"
+#include "store/memory.h"
 #include "tests/unit/core/store/lib.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -199,6 +202,49 @@ static void without_thread_cache(char **argv)
     exit(EXIT_FAILURE);
 }
 
+static struct bytes hosted;
+static size_t requests_count, copies_count;
+
+static const uint8_t *copy_for_store(struct bytes record)
+{
+    if (++requests_count == 2)
+        return NULL;
+    copies_count++;
+    hosted = (struct bytes){mem_dup(record.data, record.size_bytes), record.size_bytes};
+    return hosted.data;
+}
+
+static void release_for_store(const uint8_t *copy)
+{
+    copies_count--;
+    mem_free((void *)(uintptr_t)copy);
+}
+
+START_TEST(a_large_store_keeps_large_records_in_the_memory_of_its_host)
+{
+    static char body[STORE_HEAP_BYTES / 32 + 1];
+    struct store *store = make_store(1);
+    struct store_change change;
+    char key[32];
+    store_use_memory(store, (struct store_memory){copy_for_store, release_for_store});
+    for (uint8_t i = 1; i <= 36; i++) {
+        TEXT_FORMAT(key, "secrets/a/%d", i);
+        memset(body, 'A' + i, sizeof(body) - 1);
+        const struct wire_object object = make_object(key, i, 2, 0, i, i == 35 ? "small" : body);
+        ck_assert_int_eq(store_put_object(store, at_ms(i), &object, STORE_REMOTE, &change),
+                         STORE_NEW);
+        ck_assert(bytes_equal(change.object->body, object.body));
+    }
+    ck_assert(requests_count == 3 && copies_count == 2);
+    ck_assert(bytes_equal(change.persists[0].payload, hosted));
+    ck_assert_uint_lt((uintptr_t)change.object->body.data - (uintptr_t)hosted.data,
+                      hosted.size_bytes);
+    store_validate(store);
+    store_free(store);
+    ck_assert_uint_eq(copies_count, 0);
+}
+END_TEST
+
 int main(int argc, char **argv)
 {
     without_thread_cache(argv);
@@ -207,6 +253,7 @@ int main(int argc, char **argv)
     tcase_set_timeout(tcase, 120);
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, large_state_fits_the_memory_budget);
+    tcase_add_test(tcase, a_large_store_keeps_large_records_in_the_memory_of_its_host);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 120);

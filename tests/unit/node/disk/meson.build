@@ -1,5 +1,5 @@
 disk_test_deps = [disk_dep, check_dep, lmdb_dep, dependency('threads')]
-foreach name : ['disk', 'damage', 'crash', 'restore']
+foreach name : ['disk', 'damage', 'crash', 'mapped', 'restore']
   test('node/disk/' + name,
     executable('test_disk_' + name, 'test_' + name + '.c', dependencies: disk_test_deps, c_args: gnu_source),
     suite: 'unit', timeout: 120)
