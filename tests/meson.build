@@ -23,8 +23,9 @@ subdir('compat/lifecycle')
 subdir('fuzz')
 subdir('bench')
 subdir('bench/load')
+subdir('bench/thousand')
 subdir('cluster/planted')
-alias_target('test-tools', load_exe, planted_exe, repository_tool)
+alias_target('test-tools', load_exe, peers_exe, planted_exe, repository_tool)
 
 foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
   test(script, find_program('python3'), args: files(script), suite: 'unit', timeout: 60)

@@ -1,7 +1,6 @@
 """Implements scripts/bench api. Arguments: ROOT RUN RUN_DIR AGENTS PODS SECONDS [FLAG...]
 
-Uses the same machines as the state benchmark. Sends API requests to the first agent, and exits 1 if they delay
-gossip."""
+Sends API requests to the first agent, and exits 1 if they delay gossip."""
 
 import json
 import ssl
@@ -171,7 +170,7 @@ def main():
     table = Table()
     table.add("host load average before", load())
     cluster.start_all()
-    fill(cluster, table, pods // REPLICAS, pods)
+    fill(cluster, table)
     equal = cluster.await_equal(600, lambda status: status["protocol"]["assignments"] >= pods - pods % REPLICAS)
     if equal == NEVER:
         raise SystemExit("the nodes did not converge")

@@ -3,7 +3,6 @@
 import json
 import os
 import random
-import statistics
 import sys
 import time
 
@@ -61,12 +60,12 @@ class Cluster(fleets.Fleet):
     """The machines, grouped by role."""
 
     def __init__(self, root, run, run_dir, agents_count, assignments, flags):
-        super().__init__(root, run, run_dir, agents_count + 1)
+        super().__init__(root, run, run_dir, agents_count)
         self.shoal = agents.Shoal(self, flags)
         self.parse = self.shoal.parse
-        self.measured, self.late = self.machines[:-1], self.machines[-1]
+        self.measured = list(self.machines)
         numbers = range(assignments // REPLICAS)
-        self.loaders = [Loader(run_dir, agents_count + 2, index, numbers[first:first + DEPLOYMENTS_OF_A_LOADER])
+        self.loaders = [Loader(run_dir, agents_count + 1, index, numbers[first:first + DEPLOYMENTS_OF_A_LOADER])
                         for index, first in enumerate(range(0, len(numbers), DEPLOYMENTS_OF_A_LOADER))]
         self.machines += self.loaders
         self.random = random.Random(1)
@@ -96,20 +95,6 @@ class Cluster(fleets.Fleet):
 
     def running(self):
         return [machine for machine in self.machines if machine.process]
-
-    def rss(self):
-        return [self.rss_mib(machine) for machine in self.measured]
-
-    def rss_parts(self):
-        """Returns the RSS of the heap and of mapped files, which are the binary and the database."""
-        parts = {"RssAnon": [], "RssFile": []}
-        for machine in self.measured:
-            with open(f"/proc/{machine.agent_pid}/status", encoding="ascii") as file:
-                for line in file:
-                    name = line.split(":")[0]
-                    if name in parts:
-                        parts[name].append(int(line.split()[1]) / 1024)
-        return f"{statistics.median(parts['RssAnon']):.1f} {statistics.median(parts['RssFile']):.1f}"
 
     def await_equal(self, seconds, wanted=lambda status: True):
         """Returns the seconds until all running agents have the same digest and the first one satisfies the condition.
@@ -233,18 +218,7 @@ class Table:
         sys.stdout.flush()
 
 
-def of_all(values):
-    return f"{min(values):.1f} {statistics.median(values):.1f} {max(values):.1f}"
-
-
-def seconds_of(value):
-    return "never" if value == NEVER else f"{value:.2f} s"
-
-
-def fill(cluster, table, objects, assignments):
-    deployments = assignments // REPLICAS
-    taken, took = cluster.write([namespace(f"filler-{number}") for number in range(objects - deployments)])
-    table.add("objects without pods written: accepted, s, per second", f"{taken} {took:.1f} {taken / took:.0f}")
+def fill(cluster, table):
     # Write in batches. A Deployment is expensive while its pods are pending, until a load node adopts them.
     since, taken, assigned = time.monotonic(), 0, 0
     for loader in cluster.loaders:
@@ -253,4 +227,3 @@ def fill(cluster, table, objects, assignments):
         cluster.await_assignments(loader, assigned)
         say(f"      {time.monotonic() - since:.0f} s: {assigned} assignments on {loader.name}")
     table.add("Deployments written: accepted", f"{taken}")
-    return since

@@ -1,5 +1,5 @@
 /* Replaces the container runtime with pods that have no containers, so that a few agents can
- * publish more assignments than the host could run (`scripts/bench state`). As soon as the agent
+ * publish more assignments than the host could run (`scripts/bench api`). As soon as the agent
  * has one of the Deployments web-FIRST to web-FIRST+COUNT-1 in the default namespace, it adopts all
  * its replicas as Ready, through the path that a restarted agent uses. Set SHOAL_LOAD="FIRST
  * COUNT"; without it, the agent has no pods.
