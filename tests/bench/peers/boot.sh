@@ -88,10 +88,12 @@ kubernetes_server() {
         --service-account-issuer https://kubernetes.default.svc --service-account-key-file "$shared/accounts.key" \
         --service-account-signing-key-file "$shared/accounts.key"
     until_works curl -sfk https://127.0.0.1:6443/readyz
-    start kube-controller-manager --kubeconfig "$shared/controller-manager.conf" --use-service-account-credentials \
+    # On a saturated host, a leader could miss a renewal and exit.
+    start kube-controller-manager --leader-elect=false --kubeconfig "$shared/controller-manager.conf" --use-service-account-credentials \
         --service-account-private-key-file "$shared/accounts.key" --root-ca-file "$shared/server.crt" \
         ${KUBE_QPS:+--kube-api-qps $KUBE_QPS --kube-api-burst $((2 * KUBE_QPS))}
-    start kube-scheduler --kubeconfig "$shared/scheduler.conf" ${KUBE_QPS:+--kube-api-qps $KUBE_QPS --kube-api-burst $((2 * KUBE_QPS))}
+    start kube-scheduler --leader-elect=false --kubeconfig "$shared/scheduler.conf" \
+        ${KUBE_QPS:+--kube-api-qps $KUBE_QPS --kube-api-burst $((2 * KUBE_QPS))}
 }
 
 kubernetes_worker() {
