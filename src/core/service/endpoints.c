@@ -246,14 +246,15 @@ static void gather(const struct services *services, const struct services_source
                    struct gathering *gathering)
 {
     const struct entry *entry = gathering->entry;
-    for (size_t i = 0; i < services->workloads_count && entry->spec.selector.count > 0; i++) {
-        const struct workload *workload = &services->workloads[i];
+    const struct pod_namespace *space = pod_index_find(services, entry->namespace_name);
+    for (size_t i = 0; i < space->workloads_count && entry->spec.selector.count > 0; i++) {
+        const struct workload *workload = space->workloads[i];
         bool selected = false;
         if (!services_may_select(entry, workload))
             continue;
         for (size_t j = 0; j < workload->templates_count && !selected; j++)
             selected = services_template_selected(entry, &workload->templates[j]);
-        if (!selected || !string_equal(workload->namespace_name, entry->namespace_name))
+        if (!selected)
             continue;
         STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = workload->uid)
             if (!add_endpoint(gathering, workload, assignment))

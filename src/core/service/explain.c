@@ -10,17 +10,13 @@
 
 /* ---- The selector matches no pod */
 
-static bool in_namespace(const struct workload *workload, const struct service *service)
-{
-    return string_equal(workload->namespace_name, service->namespace_name);
-}
-
 static bool is_on_a_pod(const struct services *services, const struct service *service,
                         const struct model_pair *pair)
 {
-    for (size_t i = 0; i < services->workloads_count; i++) {
-        const struct workload *workload = &services->workloads[i];
-        for (size_t j = 0; j < workload->templates_count && in_namespace(workload, service); j++)
+    const struct pod_namespace *space = pod_index_find(services, service->namespace_name);
+    for (size_t i = 0; i < space->workloads_count; i++) {
+        const struct workload *workload = space->workloads[i];
+        for (size_t j = 0; j < workload->templates_count; j++)
             if (model_pairs_contain(&workload->templates[j].spec.labels,
                                     &(struct model_pairs){pair, 1}))
                 return true;
@@ -35,9 +31,10 @@ static void offer(const struct services *services, const struct service *service
                   struct model_nearest *keys)
 {
     size_t offers = 0;
-    for (size_t i = 0; i < services->workloads_count && offers < OFFERS_MAX; i++) {
-        const struct workload *workload = &services->workloads[i];
-        for (size_t j = 0; j < workload->templates_count && in_namespace(workload, service); j++) {
+    const struct pod_namespace *space = pod_index_find(services, service->namespace_name);
+    for (size_t i = 0; i < space->workloads_count && offers < OFFERS_MAX; i++) {
+        const struct workload *workload = space->workloads[i];
+        for (size_t j = 0; j < workload->templates_count; j++) {
             const struct model_pairs *labels = &workload->templates[j].spec.labels;
             for (size_t k = 0; k < labels->count && offers < OFFERS_MAX; k++, offers++)
                 if (string_equal(labels->items[k].key, pair->key))
@@ -118,10 +115,10 @@ static bool explain_port(const struct services *services, const struct service *
         if (any)
             continue;
         model_nearest_init(&nearest, wanted);
-        for (size_t j = 0; j < services->workloads_count; j++) {
-            const struct workload *workload = &services->workloads[j];
-            for (size_t k = 0; k < workload->templates_count && in_namespace(workload, service);
-                 k++)
+        const struct pod_namespace *space = pod_index_find(services, service->namespace_name);
+        for (size_t j = 0; j < space->workloads_count; j++) {
+            const struct workload *workload = space->workloads[j];
+            for (size_t k = 0; k < workload->templates_count; k++)
                 for (size_t l = 0;
                      l < workload->templates[k].spec.ports_count && offers++ < OFFERS_MAX; l++)
                     model_nearest_offer(&nearest, workload->templates[k].spec.ports[l].name);

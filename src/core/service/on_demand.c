@@ -105,7 +105,6 @@ bool services_may_wake(const struct services *services, const struct store *stor
     const struct model_service_port *port = &waking->service->spec->ports[waking->port_index];
     const struct model_policy_port named = {.protocol = port->protocol, .name = port->target_name};
     struct pod_template pod_template = {.filters = NULL};
-    struct pod_index index;
     if (services->policies_count == 0 ||
         !decode_target(store, waking->target_key, &pod_template.spec))
         return true;
@@ -114,15 +113,14 @@ bool services_may_wake(const struct services *services, const struct store *stor
         !model_pairs_contain(&pod_template.spec.labels, &waking->service->spec->selector);
     struct pod_namespace space = {.name = waking->service->namespace_name};
     const struct pod_group group = {.pod_template = &pod_template};
-    pod_index_init(&index, services, store);
+    (void)pod_namespace_read(&space, store, space.name);
     /* The pod has no address yet. For an ipBlock, the client's stands for any pod's. */
     struct connection connection = {
-        .index = &index,
-        .client = party_at(&index, waking->client_ip),
+        .client = party_at(services, waking->client_ip),
         .server = {&space, &pod_template.spec.labels, &group, waking->client_ip},
         .port = port->target_port != 0 ? port->target_port : pod_group_port(&group, &named)};
     is_allowed = is_allowed || allows_waking(services, &connection, waking->node_ip);
-    pod_index_fini(&index);
+    pod_namespace_fini(&space);
     model_pod_template_fini(&pod_template.spec);
     return is_allowed;
 }

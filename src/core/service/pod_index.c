@@ -1,35 +1,31 @@
 #include "src/core/service/pod_index.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
+#include "src/core/service/services_internal.h"
 #include "store/loops.h"
 
-const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space)
+static const char *copy_string(struct arena *arena, const char *text)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (space->has_labels)
-        return &space->labels;
-    space->has_labels = true;
-    const struct store_object *object =
-        model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, space->name)
-            ? store_object(index->store, model_key_format(&key, text))
-            : NULL;
-    if (object != NULL) {
-        space->labels = KUBE_METADATA(object)->labels;
-        return &space->labels;
-    }
-    /* Built-in namespaces are not stored, but every namespace has this label. */
-    struct model_pair *own = arena_alloc(&index->arena, 1, sizeof(*own));
-    *own = (struct model_pair){"kubernetes.io/metadata.name", space->name};
-    space->labels = (struct model_pairs){own, 1};
-    return &space->labels;
+    return (const char *)arena_copy(arena, text, strlen(text)).data;
 }
+
+static struct model_pairs copy_labels(struct arena *arena, const struct model_pairs *labels)
+{
+    struct model_pair *items = arena_alloc(arena, labels->count, sizeof(*items));
+    for (size_t i = 0; i < labels->count; i++)
+        items[i] = (struct model_pair){copy_string(arena, labels->items[i].key),
+                                       copy_string(arena, labels->items[i].value)};
+    return (struct model_pairs){items, labels->count};
+}
+
+/* ---- The pods of one workload */
 
 uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port)
 {
@@ -53,85 +49,171 @@ static void insert(struct model_pair *items, size_t *count, const char *key, str
 /* Returns one pod's labels: those of its template, plus its per-pod labels. */
 static struct model_pairs own_labels(struct arena *arena,
                                      const struct model_pod_template *pod_template,
+                                     const struct model_pairs *shared,
                                      const struct wire_assignment *assignment)
 {
     char ordinal[12];
     int ordinal_chars = snprintf(ordinal, sizeof(ordinal), "%u", assignment->slot.ordinal);
-    struct model_pair *items = arena_alloc(arena, pod_template->labels.count + 2, sizeof(*items));
-    size_t count = pod_template->labels.count;
+    struct model_pair *items = arena_alloc(arena, shared->count + 2, sizeof(*items));
+    size_t count = shared->count;
     if (count > 0)
-        memcpy(items, pod_template->labels.items, count * sizeof(*items));
+        memcpy(items, shared->items, count * sizeof(*items));
     if (pod_template->name_label != NULL)
-        insert(items, &count, pod_template->name_label,
+        insert(items, &count, copy_string(arena, pod_template->name_label),
                arena_copy(arena, assignment->pod_name.data, assignment->pod_name.size_bytes));
     if (pod_template->index_label != NULL)
-        insert(items, &count, pod_template->index_label,
+        insert(items, &count, copy_string(arena, pod_template->index_label),
                arena_copy(arena, ordinal, (size_t)ordinal_chars));
     return (struct model_pairs){items, count};
 }
 
-static void add_pod(struct pod_index *index, const struct workload *workload,
-                    const struct pod_template *pod_template,
-                    const struct wire_assignment *assignment)
+static uint64_t hash_template(const struct pod_template *pod_template, uint64_t hash)
 {
-    uint32_t ip = services_ip_of(assignment);
-    if (!services_template_covers(pod_template, assignment) || ip == 0 ||
-        services_template(workload, assignment) != pod_template)
-        return;
-    bool is_single =
-        pod_template->spec.name_label != NULL || pod_template->spec.index_label != NULL;
-    if (is_single || index->groups_count == 0 ||
-        index->groups[index->groups_count - 1].pod_template != pod_template) {
-        MEM_GROW(index->groups, index->groups_count, index->groups_capacity);
-        index->groups[index->groups_count++] = (struct pod_group){
-            .pod_template = pod_template,
-            .labels = is_single ? own_labels(&index->arena, &pod_template->spec, assignment)
-                                : pod_template->spec.labels,
-            .pods_begin = index->pods_count};
-    }
-    MEM_GROW(index->pods, index->pods_count, index->pods_capacity);
-    index->pods[index->pods_count++] = (struct indexed_pod){.ip = ip, .node = assignment->node};
-    index->groups[index->groups_count - 1].pods_end = index->pods_count;
+    const struct model_pod_template *spec = &pod_template->spec;
+    hash = hash64(pod_template->filters, spec->labels.count * sizeof(uint64_t), hash);
+    for (size_t i = 0; i < spec->ports_count; i++)
+        hash = hash64_pair(hash64(spec->ports[i].name, strlen(spec->ports[i].name), hash),
+                           (uint64_t)spec->ports[i].protocol << 16 | spec->ports[i].port);
+    return hash64_pair(hash, 2u * (spec->name_label != NULL) + (spec->index_label != NULL));
 }
 
-static int compare(const void *a, const void *b)
+/* Writes the template's pods at `pods`, and returns their number. */
+static size_t add_groups(struct pod_groups *groups, const struct store *store,
+                         const struct workload *workload, const struct pod_template *pod_template,
+                         struct indexed_pod *pods)
 {
-    const struct workload *x = *(const struct workload *const *)a;
-    const struct workload *y = *(const struct workload *const *)b;
-    int order = strcmp(x->namespace_name, y->namespace_name);
-    return order != 0 ? order : memcmp(x->uid, y->uid, sizeof(x->uid));
-}
-
-void pod_index_init(struct pod_index *index, const struct services *services,
-                    const struct store *store)
-{
-    size_t count = services->workloads_count;
-    MEM_AUTO const struct workload **sorted = MEM_NEW_ARRAY(const struct workload *, count + 1);
-    struct pod_namespace *space = NULL;
-    *index = (struct pod_index){.store = store,
-                                .namespaces = MEM_NEW_ARRAY(struct pod_namespace, count + 1)};
-    arena_init(&index->arena, SIZE_MAX);
-    for (size_t i = 0; i < count; i++)
-        sorted[i] = &services->workloads[i];
-    qsort(sorted, count, sizeof(sorted[0]), compare);
-    for (size_t i = 0; i < count; i++) {
-        const struct workload *workload = sorted[i];
-        if (space == NULL || !string_equal(space->name, workload->namespace_name)) {
-            space = &index->namespaces[index->namespaces_count++];
-            *space = (struct pod_namespace){.name = workload->namespace_name,
-                                            .groups_begin = index->groups_count};
+    const struct model_pod_template *spec = &pod_template->spec;
+    const bool is_single = spec->name_label != NULL || spec->index_label != NULL;
+    const struct model_pairs labels = copy_labels(&groups->arena, &spec->labels);
+    size_t count = 0;
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid) {
+        const uint32_t ip = services_ip_of(assignment);
+        if (ip == 0 || !services_template_covers(pod_template, assignment) ||
+            services_template(workload, assignment) != pod_template)
+            continue;
+        if (is_single || count == 0) {
+            MEM_GROW(groups->items, groups->count, groups->capacity);
+            groups->items[groups->count++] = (struct pod_group){
+                .pod_template = pod_template,
+                .labels =
+                    is_single ? own_labels(&groups->arena, spec, &labels, assignment) : labels,
+                .pods = pods + count};
         }
-        for (size_t j = 0; j < workload->templates_count; j++)
-            STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
-                add_pod(index, workload, &workload->templates[j], assignment);
-        space->groups_end = index->groups_count;
+        pods[count++] = (struct indexed_pod){.ip = ip, .node = assignment->node};
+        groups->items[groups->count - 1].pods_count++;
+        groups->hash = hash64_pair(hash64_pair(groups->hash, assignment->node),
+                                   (uint64_t)assignment->slot.ordinal << 32 | ip);
+        if (is_single)
+            groups->hash =
+                hash64(assignment->pod_name.data, assignment->pod_name.size_bytes, groups->hash);
     }
+    if (count > 0)
+        groups->hash = hash_template(pod_template, groups->hash);
+    return count;
 }
 
-void pod_index_fini(struct pod_index *index)
+struct pod_groups pod_groups_read(const struct workload *workload, const struct store *store)
 {
-    mem_free(index->namespaces);
-    mem_free(index->groups);
-    mem_free(index->pods);
-    arena_fini(&index->arena);
+    struct pod_groups groups = {.count = 0};
+    size_t count = 0;
+    arena_init(&groups.arena, SIZE_MAX);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
+        count += services_ip_of(assignment) != 0;
+    struct indexed_pod *pods = arena_alloc(&groups.arena, count, sizeof(*pods));
+    for (size_t i = 0; i < workload->templates_count; i++)
+        pods += add_groups(&groups, store, workload, &workload->templates[i], pods);
+    return groups;
+}
+
+void pod_groups_fini(struct pod_groups *groups)
+{
+    arena_fini(&groups->arena);
+    mem_free(groups->items);
+}
+
+/* ---- Namespaces */
+
+bool pod_namespace_read(struct pod_namespace *space, const struct store *store, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct arena old = space->arena; /* It may hold `name`. */
+    const struct store_object *object = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
+                                            ? store_object(store, model_key_format(&key, text))
+                                            : NULL;
+    /* Built-in namespaces are not stored, but every namespace has this label. */
+    const struct model_pair own = {"kubernetes.io/metadata.name", name};
+    const struct model_pairs labels =
+        object != NULL ? KUBE_METADATA(object)->labels : (struct model_pairs){&own, 1};
+    const bool has_changed =
+        labels.count != space->labels.count || !model_pairs_contain(&labels, &space->labels);
+    arena_init(&space->arena, SIZE_MAX);
+    space->name = copy_string(&space->arena, name);
+    space->labels = copy_labels(&space->arena, &labels);
+    arena_fini(&old);
+    return has_changed;
+}
+
+void pod_namespace_fini(struct pod_namespace *space)
+{
+    arena_fini(&space->arena);
+    mem_free(space->workloads);
+}
+
+static struct pod_namespace *find_namespace(const struct services *services, const char *name,
+                                            size_t *ret_place)
+{
+    struct pod_namespace *all = services->namespaces;
+    size_t at;
+    BISECT(at, services->namespaces_count, strcmp(all[at].name, name) < 0);
+    *ret_place = at;
+    return at < services->namespaces_count && string_equal(all[at].name, name) ? &all[at] : NULL;
+}
+
+const struct pod_namespace *pod_index_find(const struct services *services, const char *name)
+{
+    static const struct pod_namespace empty;
+    size_t at;
+    const struct pod_namespace *space = find_namespace(services, name, &at);
+    return space != NULL ? space : &empty;
+}
+
+bool pod_index_relabel(struct services *services, const struct store *store, const char *name)
+{
+    size_t at;
+    struct pod_namespace *space = find_namespace(services, name, &at);
+    return space != NULL && pod_namespace_read(space, store, name);
+}
+
+static size_t place_in(const struct pod_namespace *space, const struct workload *workload)
+{
+    size_t at;
+    BISECT(at, space->workloads_count, memcmp(space->workloads[at]->uid, workload->uid, 16) < 0);
+    return at;
+}
+
+void pod_index_add(struct services *services, const struct store *store, struct workload *workload)
+{
+    size_t at;
+    if (find_namespace(services, workload->namespace_name, &at) == NULL) {
+        struct pod_namespace added = {.name = NULL};
+        (void)pod_namespace_read(&added, store, workload->namespace_name);
+        SORTED_INSERT(services->namespaces, at, added);
+    }
+    struct pod_namespace *space = &services->namespaces[at];
+    at = place_in(space, workload);
+    SORTED_INSERT(space->workloads, at, workload);
+}
+
+void pod_index_remove(struct services *services, const struct workload *workload)
+{
+    size_t at;
+    (void)find_namespace(services, workload->namespace_name, &at);
+    struct pod_namespace *space = &services->namespaces[at];
+    const size_t place = place_in(space, workload);
+    SORTED_REMOVE(space->workloads, place);
+    if (space->workloads_count > 0)
+        return;
+    pod_namespace_fini(space);
+    SORTED_REMOVE(services->namespaces, at);
 }

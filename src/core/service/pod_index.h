@@ -1,8 +1,13 @@
-/* A snapshot of the pods that have an address, grouped for matching against selectors. */
+/* The pods that have an address, grouped by namespace, workload and labels. */
 #ifndef SHOAL_SERVICE_POD_INDEX_H
 #define SHOAL_SERVICE_POD_INDEX_H
 
-#include "src/core/service/services_internal.h"
+#include "base/arena.h"
+#include "model/decode/network_policy.h"
+#include "store/store.h"
+
+struct services;
+struct workload;
 
 struct indexed_pod {
     uint32_t ip;
@@ -11,38 +16,44 @@ struct indexed_pod {
 
 /* Pods with the same labels and named ports. */
 struct pod_group {
-    const struct pod_template *pod_template;
+    const struct pod_template *pod_template; /* Valid until the workload is read again. */
     struct model_pairs labels;
-    size_t pods_begin, pods_end;
+    const struct indexed_pod *pods;
+    size_t pods_count;
+};
+
+/* All that NetworkPolicies can see of one workload. */
+struct pod_groups {
+    struct arena arena; /* Holds the labels and pods. */
+    struct pod_group *items;
+    size_t count, capacity;
+    uint64_t hash;
 };
 
 struct pod_namespace {
+    struct arena arena; /* Holds the name and labels. */
     const char *name;
-    size_t groups_begin, groups_end;
-    bool has_labels; /* Read on first use, by `pod_index_labels`. */
     struct model_pairs labels;
+    struct workload **workloads; /* Sorted by UID. */
+    size_t workloads_count, workloads_capacity;
 };
 
-/* Invariant: `namespaces` is sorted by name. Valid until the services or the store change, and only
- * within a step. */
-struct pod_index {
-    const struct store *store;
-    struct arena arena;
-    struct pod_namespace *namespaces;
-    size_t namespaces_count;
-    struct pod_group *groups;
-    size_t groups_count, groups_capacity;
-    struct indexed_pod *pods;
-    size_t pods_count, pods_capacity;
-};
-
-/* O(pods + workloads log workloads). */
-void pod_index_init(struct pod_index *index, const struct services *services,
-                    const struct store *store);
-void pod_index_fini(struct pod_index *index);
-/* Returns the labels of the Namespace object. */
-const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space);
+/* O(pods of the workload) for each of its templates. */
+struct pod_groups pod_groups_read(const struct workload *workload, const struct store *store);
+void pod_groups_fini(struct pod_groups *groups);
 /* Returns the number of the named port in the group's pods, or 0 if they do not have it. */
 uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port);
+
+/* Sets the name and labels of a namespace, which may be zeroed. Returns true if the labels have
+ * changed. */
+bool pod_namespace_read(struct pod_namespace *space, const struct store *store, const char *name);
+void pod_namespace_fini(struct pod_namespace *space);
+
+/* A namespace without workloads is not in the index, and the result for it is empty. O(log n). */
+const struct pod_namespace *pod_index_find(const struct services *services, const char *name);
+void pod_index_add(struct services *services, const struct store *store, struct workload *workload);
+void pod_index_remove(struct services *services, const struct workload *workload);
+/* Like `pod_namespace_read`, if the index has the namespace. */
+bool pod_index_relabel(struct services *services, const struct store *store, const char *name);
 
 #endif

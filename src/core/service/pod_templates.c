@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
-#include "src/core/service/services_internal.h"
+#include "src/core/service/policy_tenants.h"
 #include "store/loops.h"
 
 uint64_t services_filter(const struct model_pair *pair)
@@ -84,12 +84,12 @@ bool services_template_selected(const struct entry *entry, const struct pod_temp
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place)
 {
-    struct workload *workloads = services->workloads;
+    struct workload **workloads = services->workloads;
     size_t at;
-    BISECT(at, services->workloads_count, memcmp(workloads[at].uid, uid, 16) < 0);
+    BISECT(at, services->workloads_count, memcmp(workloads[at]->uid, uid, 16) < 0);
     *ret_place = at;
-    return at < services->workloads_count && memcmp(workloads[at].uid, uid, 16) == 0
-               ? &workloads[at]
+    return at < services->workloads_count && memcmp(workloads[at]->uid, uid, 16) == 0
+               ? workloads[at]
                : NULL;
 }
 
@@ -187,13 +187,11 @@ static char *namespace_of(struct bytes key)
 static void add_workload(struct reading *reading, const struct wire_assignment *assignment)
 {
     struct services *services = reading->services;
-    MEM_GROW(services->workloads, services->workloads_count, services->workloads_capacity);
-    struct workload *workload = &services->workloads[reading->place];
-    memmove(workload + 1, workload,
-            (services->workloads_count - reading->place) * sizeof(*workload));
-    services->workloads_count++;
-    *workload = (struct workload){.namespace_name = namespace_of(assignment->workload_key)};
+    struct workload *workload = MEM_NEW(struct workload);
+    workload->namespace_name = namespace_of(assignment->workload_key);
     memcpy(workload->uid, assignment->slot.workload_uid, sizeof(workload->uid));
+    SORTED_INSERT(services->workloads, reading->place, workload);
+    pod_index_add(services, reading->source->store, workload);
     reading->workload = workload;
 }
 
@@ -290,6 +288,15 @@ static void drop_unused(struct workload *workload)
     workload->templates_count = kept;
 }
 
+static void regroup(struct services *services, const struct store *store, struct workload *workload)
+{
+    struct pod_groups before = workload->groups;
+    workload->groups = services->policies_count > 0 ? pod_groups_read(workload, store)
+                                                    : (struct pod_groups){.count = 0};
+    policy_tenants_pods_changed(services, workload, &before);
+    pod_groups_fini(&before);
+}
+
 void services_read_workload(struct services *services, const struct services_source *source,
                             const uint8_t uid[static 16])
 {
@@ -309,11 +316,10 @@ void services_read_workload(struct services *services, const struct services_sou
     /* Do this before dropping the templates that no pod runs anymore. */
     mark_selecting(services, reading.workload);
     drop_unused(reading.workload);
+    regroup(services, source->store, reading.workload);
     if (reading.workload->templates_count > 0)
         return;
-    mem_free(reading.workload->templates);
-    mem_free(reading.workload->namespace_name);
-    services->workloads_count--;
-    memmove(&services->workloads[reading.place], &services->workloads[reading.place + 1],
-            (services->workloads_count - reading.place) * sizeof(services->workloads[0]));
+    pod_index_remove(services, reading.workload);
+    SORTED_REMOVE(services->workloads, reading.place);
+    services_free_workload(reading.workload);
 }

@@ -21,31 +21,25 @@ static void free_policy(struct policy *policy)
     mem_free(policy->key);
 }
 
-void services_read_policy(struct services *services, const char *key, struct bytes body)
+bool services_read_policy(struct services *services, const char *key, struct bytes body)
 {
     struct policy policy = {.body_hash = hash64(body.data, body.size_bytes, 0)};
     struct error ignored = ERROR_INIT;
     bool found;
     size_t place = place_of(services, key, &found);
     if (found && body.size_bytes > 0 && services->policies[place].body_hash == policy.body_hash)
-        return;
-    services->policies_stale = true;
+        return false;
     if (found) {
         free_policy(&services->policies[place]);
-        services->policies_count--;
-        memmove(&services->policies[place], &services->policies[place + 1],
-                (services->policies_count - place) * sizeof(services->policies[0]));
+        SORTED_REMOVE(services->policies, place);
     }
     if (body.size_bytes == 0)
-        return;
+        return found;
     services->work_bytes += body.size_bytes;
     policy.key = mem_strdup(key);
     policy.unreadable = model_network_policy_decode(body, &policy.spec, &ignored) < 0;
-    MEM_GROW(services->policies, services->policies_count, services->policies_capacity);
-    memmove(&services->policies[place + 1], &services->policies[place],
-            (services->policies_count - place) * sizeof(services->policies[0]));
-    services->policies[place] = policy;
-    services->policies_count++;
+    SORTED_INSERT(services->policies, place, policy);
+    return true;
 }
 
 void services_free_policies(struct services *services)

@@ -1,9 +1,10 @@
 /* Shares a node's budget for NetworkPolicies among the namespaces that have pods on it. */
 #include <string.h>
 
-#include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
-#include "src/core/service/policy_compiler.h"
+#include "base/minmax.h"
+#include "src/core/service/policy_tenants.h"
 
 /* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps
  * compilation on the event loop below 100 ms. The other limits keep loading the rules into the
@@ -27,225 +28,215 @@ static const struct {
 };
 
 /* A namespace with policies and local pods. */
-struct tenant {
-    struct pod_namespace *space;
-    const struct policy *policies;
-    size_t policies_count;
-    struct policy_target *targets;
-    size_t targets_count;
+struct applicant {
+    struct policy_tenant *tenant;
     struct policy_namespace *result;
-    bool pending; /* The namespace's policies have not been compiled within a budget yet. */
-    uint32_t budget_percent;
+    bool is_pending; /* Its rules have not fit into a share yet. */
+    bool has_paid;   /* The steps of a complete compilation have been charged. */
 };
 
-static const char *keep_text(struct arena *arena, const char *text)
-{
-    return (const char *)arena_copy(arena, text, strlen(text)).data;
-}
-
-static void *keep_array(struct arena *arena, const void *items, size_t count, size_t size_bytes)
-{
-    void *copy = arena_alloc(arena, count + 1, size_bytes);
-    if (count > 0)
-        memcpy(copy, items, count * size_bytes);
-    return copy;
-}
+struct node_rules {
+    const struct services *services;
+    struct arena *arena;
+    size_t left[POLICY_RESOURCES];
+    uint32_t budget_percent;
+    struct number_set *sets;
+    size_t sets_count, sets_capacity;
+    /* The sets of more than one range, sorted by hash. Only their first user pays for them. */
+    struct shared_set {
+        uint64_t hash;
+        uint32_t index;
+    } *shared;
+    size_t shared_count, shared_capacity;
+};
 
 /* ---- One namespace */
 
-/* Isolates a namespace. Every cause of isolation goes through here. */
-static void isolate(struct arena *arena, struct policy_namespace *result,
-                    const struct policy *policy, const char *problem)
+/* Returns the index of an equal set of several ranges, or POLICY_ANY. */
+static uint32_t find_equal(const struct node_rules *node, const struct hashed_set *wanted,
+                           size_t *ret_place)
 {
-    result->rules_count = 0;
-    result->problem = problem;
-    result->policy_name = keep_text(arena, services_policy_name(policy));
+    size_t at;
+    BISECT(at, node->shared_count, node->shared[at].hash < wanted->hash);
+    *ret_place = at;
+    if (at == node->shared_count || node->shared[at].hash != wanted->hash)
+        return POLICY_ANY;
+    const struct number_set *set = &node->sets[node->shared[at].index];
+    return set->count == wanted->set.count &&
+                   memcmp(set->ranges, wanted->set.ranges, set->count * sizeof(set->ranges[0])) == 0
+               ? node->shared[at].index
+               : POLICY_ANY;
 }
 
-/* Moves the grants of the targets into rules, or discards them if the budget is exhausted. */
-static void take_rules(const struct policy_compiler *compiler, struct tenant *tenant,
-                       enum model_policy_direction direction, struct policy_rule *rules)
+static uint32_t add_set(struct node_rules *node, const struct hashed_set *set)
 {
-    for (size_t i = 0; i < tenant->targets_count; i++) {
-        struct policy_target *target = &tenant->targets[i];
-        if (target->has_policy && compiler->exhausted == POLICY_RESOURCES)
-            rules[tenant->result->rules_count++] = (struct policy_rule){
-                .direction = direction,
-                .pods = target->pods,
-                .grants = keep_array(compiler->arena, target->grants, target->grants_count,
-                                     sizeof(target->grants[0])),
-                .grants_count = target->grants_count};
-        mem_free(target->grants);
-        *target = (struct policy_target){.group = target->group, .pods = target->pods};
-    }
+    const struct shared_set shared = {set->hash, (uint32_t)node->sets_count};
+    size_t at;
+    if (set->set.count > 1 && find_equal(node, set, &at) == POLICY_ANY)
+        SORTED_INSERT(node->shared, at, shared);
+    MEM_GROW(node->sets, node->sets_count, node->sets_capacity);
+    node->sets[node->sets_count++] = set->set;
+    return shared.index;
 }
 
-/* Compiles a namespace's policies. If they exceed the budget, isolates the namespace and returns
- * false. */
-static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
+/* Copies the tenant's rules, so that they refer to the node's sets. `indexes` has POLICY_ANY for
+ * each set that the node lacks. */
+static const struct policy_rule *add_rules(struct node_rules *node,
+                                           const struct policy_tenant *tenant, uint32_t *indexes)
 {
-    struct policy_rule *rules = arena_alloc(
-        compiler->arena, MODEL_POLICY_DIRECTIONS * tenant->targets_count, sizeof(*rules));
-    size_t sets_count = compiler->sets_count, shared_count = compiler->shared_count;
-    const struct policy *policy = tenant->policies;
-    compiler->exhausted = POLICY_RESOURCES;
-    tenant->result->rules = rules;
-    tenant->result->problem = NULL;
-    for (int way = 0; way < MODEL_POLICY_DIRECTIONS; way++) {
-        for (size_t i = 0; i < tenant->policies_count && compiler->exhausted == POLICY_RESOURCES;
-             i++) {
-            policy = &tenant->policies[i];
-            policy_compile(compiler, tenant->space, &policy->spec, (enum model_policy_direction)way,
-                           tenant->targets, tenant->targets_count);
+    struct policy_rule *rules =
+        arena_alloc(node->arena, tenant->result.rules_count, sizeof(*rules));
+    for (size_t i = 0; i < tenant->sets_count; i++)
+        if (indexes[i] == POLICY_ANY)
+            indexes[i] = add_set(node, &tenant->sets[i]);
+    for (size_t i = 0; i < tenant->result.rules_count; i++) {
+        rules[i] = tenant->result.rules[i];
+        struct policy_grant *grants =
+            arena_alloc(node->arena, rules[i].grants_count, sizeof(*grants));
+        for (size_t j = 0; j < rules[i].grants_count; j++) {
+            const struct policy_grant *own = &rules[i].grants[j];
+            grants[j] = (struct policy_grant){
+                own->peers != POLICY_ANY ? indexes[own->peers] : POLICY_ANY,
+                own->ports != POLICY_ANY ? indexes[own->ports] : POLICY_ANY, own->protocol};
         }
-        take_rules(compiler, tenant, (enum model_policy_direction)way, rules);
+        rules[i].grants = grants;
     }
-    if (compiler->exhausted == POLICY_RESOURCES)
+    return rules;
+}
+
+/* Compiles the policies unless their outcome with `steps` is known, and returns false if they need
+ * more. Known outcomes are charged too, so that a share does not depend on what has changed. */
+static bool pay_steps(struct node_rules *node, struct applicant *applicant, size_t steps)
+{
+    struct policy_tenant *tenant = applicant->tenant;
+    size_t budget[POLICY_RESOURCES];
+    if (applicant->has_paid)
         return true;
-    compiler->sets_count = sets_count;
-    compiler->shared_count = shared_count;
-    isolate(compiler->arena, tenant->result, policy, limits[compiler->exhausted].problem);
-    return false;
+    for (int r = 0; r < POLICY_RESOURCES; r++)
+        budget[r] = r == POLICY_STEPS ? steps : limits[r].namespace_max;
+    if (tenant->is_stale ||
+        (tenant->exhausted == POLICY_STEPS && tenant->used[POLICY_STEPS] <= steps))
+        policy_tenant_compile(node->services, tenant, budget);
+    node->left[POLICY_STEPS] -= min_u64(tenant->used[POLICY_STEPS], steps);
+    applicant->has_paid = tenant->used[POLICY_STEPS] <= steps;
+    return applicant->has_paid;
+}
+
+static void note_usage(struct node_rules *node, size_t used, size_t max)
+{
+    node->budget_percent = (uint32_t)max_u64(node->budget_percent, used * 100 / max);
+}
+
+/* Adds a namespace's rules. Returns the resource that they lack, or else POLICY_RESOURCES. */
+static enum policy_resource admit(struct node_rules *node, struct applicant *applicant,
+                                  const size_t share[static POLICY_RESOURCES])
+{
+    const struct policy_tenant *tenant = applicant->tenant;
+    if (!pay_steps(node, applicant, share[POLICY_STEPS]))
+        return POLICY_STEPS;
+    if (tenant->exhausted != POLICY_RESOURCES)
+        return tenant->exhausted;
+    size_t needed[POLICY_RESOURCES] = {[POLICY_RULES] = tenant->used[POLICY_RULES]}, at;
+    uint32_t *indexes = arena_alloc(node->arena, tenant->sets_count, sizeof(*indexes));
+    for (size_t i = 0; i < tenant->sets_count; i++) {
+        const size_t count = tenant->sets[i].set.count;
+        indexes[i] = count > 1 ? find_equal(node, &tenant->sets[i], &at) : POLICY_ANY;
+        if (count > 1 && indexes[i] == POLICY_ANY) {
+            needed[POLICY_SETS]++;
+            needed[POLICY_ELEMENTS] += count;
+        }
+    }
+    for (enum policy_resource r = 0; r < POLICY_RESOURCES; r++)
+        if (needed[r] > share[r])
+            return r;
+    for (int r = 0; r < POLICY_RESOURCES; r++) {
+        node->left[r] -= needed[r];
+        note_usage(node, tenant->used[r], limits[r].namespace_max);
+    }
+    *applicant->result = tenant->result;
+    applicant->result->rules = add_rules(node, tenant, indexes);
+    return POLICY_RESOURCES;
+}
+
+static void isolate(struct node_rules *node, struct applicant *applicant,
+                    enum policy_resource lacking)
+{
+    *applicant->result = applicant->tenant->result;
+    applicant->result->rules_count = 0;
+    applicant->result->problem = limits[lacking].problem;
+    node->budget_percent = 100;
+    if (lacking == POLICY_STEPS) /* Even if an earlier, larger share was enough. */
+        applicant->tenant->exhausted = POLICY_STEPS;
 }
 
 /* ---- All namespaces */
 
-static uint32_t percent_used(size_t used, size_t max, uint32_t at_least)
-{
-    uint32_t percent = (uint32_t)(used * 100 / max);
-    return percent > at_least ? percent : at_least;
-}
-
-/* Compiles the pending namespaces. They get equal shares of `left` / `divisor`. */
-static void compile_round(struct policy_compiler *compiler, struct tenant *tenants, size_t count,
-                          size_t left[static POLICY_RESOURCES], size_t divisor)
+/* The first round guarantees each namespace an equal share of half the budget. The last divides
+ * the rest among those that need more. */
+static void admit_round(struct node_rules *node, struct applicant *applicants, size_t count,
+                        bool is_last)
 {
     size_t share[POLICY_RESOURCES], pending_count = 0;
     for (size_t i = 0; i < count; i++)
-        pending_count += tenants[i].pending;
-    for (int r = 0; r < POLICY_RESOURCES && pending_count > 0; r++) {
-        share[r] = left[r] / divisor / pending_count;
-        if (share[r] > limits[r].namespace_max)
-            share[r] = limits[r].namespace_max;
-    }
+        pending_count += applicants[i].is_pending;
+    for (int r = 0; r < POLICY_RESOURCES && pending_count > 0; r++)
+        share[r] =
+            min_u64(node->left[r] / (is_last ? 1 : 2) / pending_count, limits[r].namespace_max);
     for (size_t i = 0; i < count; i++) {
-        if (!tenants[i].pending)
+        if (!applicants[i].is_pending)
             continue;
-        memcpy(compiler->budget, share, sizeof(share));
-        tenants[i].pending = !compile(compiler, &tenants[i]);
-        tenants[i].budget_percent = tenants[i].pending ? 100 : 0;
-        for (int r = 0; r < POLICY_RESOURCES; r++) {
-            size_t used = share[r] - compiler->budget[r];
-            /* A failed compilation is charged only for its CPU steps. */
-            if (!tenants[i].pending || r == POLICY_STEPS)
-                left[r] -= used;
-            tenants[i].budget_percent =
-                percent_used(used, limits[r].namespace_max, tenants[i].budget_percent);
-        }
+        const enum policy_resource lacking = admit(node, &applicants[i], share);
+        applicants[i].is_pending = lacking != POLICY_RESOURCES;
+        if (applicants[i].is_pending && is_last)
+            isolate(node, &applicants[i], lacking);
     }
 }
 
-static uint32_t budget_percent(const struct tenant *tenants, size_t count,
-                               const size_t left[static POLICY_RESOURCES])
+static struct number_set list_pods(const struct services *services, struct arena *arena)
 {
-    uint32_t percent = 0;
-    for (int r = 0; r < POLICY_RESOURCES; r++)
-        percent = percent_used(limits[r].node_max - left[r], limits[r].node_max, percent);
-    for (size_t i = 0; i < count; i++)
-        percent = percent_used(tenants[i].budget_percent, 100, percent);
-    return percent;
+    size_t count = 0;
+    for (size_t i = 0; i < services->tenants_count; i++)
+        count += services->tenants[i].result.pods.count;
+    struct number_range *pods = arena_alloc(arena, count, sizeof(*pods)), *next = pods;
+    for (size_t i = 0; i < services->tenants_count; i++)
+        for (size_t j = 0; j < services->tenants[i].result.pods.count; j++)
+            *next++ = services->tenants[i].result.pods.ranges[j];
+    return (struct number_set){pods, count};
 }
 
-/* Appends the namespace's pods on `node` to `local`, and creates a target for each of their
- * groups. */
-static void find_targets(const struct pod_index *index, uint64_t node, struct tenant *tenant,
-                         struct number_range *local, size_t *local_count)
-{
-    for (size_t i = tenant->space->groups_begin; i < tenant->space->groups_end; i++) {
-        const struct pod_group *group = &index->groups[i];
-        size_t begin = *local_count;
-        for (size_t j = group->pods_begin; j < group->pods_end; j++)
-            if (index->pods[j].node == node)
-                local[(*local_count)++] =
-                    (struct number_range){index->pods[j].ip, index->pods[j].ip};
-        if (*local_count > begin)
-            tenant->targets[tenant->targets_count++] = (struct policy_target){
-                .group = group, .pods = {local + begin, *local_count - begin}};
-    }
-}
-
-static void begin_tenant(struct arena *arena, struct tenant *tenant, struct number_set pods)
-{
-    const struct policy *unreadable =
-        services_unreadable_policy(tenant->policies, tenant->policies_count);
-    *tenant->result = (struct policy_namespace){
-        .name = keep_text(arena, tenant->space->name),
-        .pods = pods,
-        .policy_name = keep_text(arena, services_policy_name(&tenant->policies[0]))};
-    tenant->pending = unreadable == NULL;
-    if (unreadable != NULL)
-        isolate(arena, tenant->result, unreadable,
-                "one of its NetworkPolicies cannot be read; replace or delete that policy");
-}
-
-/* Fills in `tenants`, which has space for every namespace, and the pods and namespaces of
- * `result`. */
-static void find_tenants(const struct services *services, struct policy_compiler *compiler,
-                         uint64_t node, struct tenant *tenants, struct policy_result *result)
-{
-    struct pod_index *index = compiler->index;
-    size_t local_max = 0, local_count = 0;
-    for (size_t i = 0; i < index->pods_count; i++)
-        local_max += index->pods[i].node == node;
-    struct number_range *local = arena_alloc(compiler->arena, local_max + 1, sizeof(*local));
-    struct policy_target *targets = arena_alloc(&index->arena, local_max + 1, sizeof(*targets));
-    struct policy_namespace *results =
-        arena_alloc(compiler->arena, local_max + 1, sizeof(*results));
-    for (size_t i = 0; i < index->namespaces_count; i++) {
-        size_t begin = local_count;
-        struct tenant tenant = {.space = &index->namespaces[i],
-                                .targets = targets + begin,
-                                .result = &results[result->namespaces_count]};
-        find_targets(index, node, &tenant, local, &local_count);
-        if (local_count > begin)
-            tenant.policies =
-                services_policies_of(services, tenant.space->name, &tenant.policies_count);
-        if (tenant.policies_count == 0)
-            continue;
-        begin_tenant(compiler->arena, &tenant,
-                     (struct number_set){local + begin, local_count - begin});
-        tenants[result->namespaces_count++] = tenant;
-    }
-    result->namespaces = results;
-    result->pods = (struct number_set){local, local_count};
-}
-
-struct policy_result services_compile_policies(const struct services *services,
-                                               const struct services_source *source, uint64_t node,
+struct policy_result services_compile_policies(struct services *services, uint64_t node_id,
                                                struct arena *arena)
 {
-    struct pod_index index;
-    struct policy_compiler compiler = {.index = &index, .arena = arena};
-    struct policy_result result = {.active = services->policies_count > 0};
-    size_t left[POLICY_RESOURCES];
-    ASSERT(!services->policies_stale);
-    if (!result.active)
-        return result;
-    pod_index_init(&index, services, source->store);
-    MEM_AUTO struct tenant *tenants = MEM_NEW_ARRAY(struct tenant, index.namespaces_count + 1);
-    find_tenants(services, &compiler, node, tenants, &result);
+    struct node_rules node = {.services = services, .arena = arena};
+    size_t count = 0;
+    policy_tenants_list(services, node_id);
+    if (services->policies_count == 0)
+        return (struct policy_result){.active = false};
+    struct applicant *applicants = arena_alloc(arena, services->tenants_count, sizeof(*applicants));
+    struct policy_namespace *results =
+        arena_alloc(arena, services->tenants_count, sizeof(*results));
+    for (size_t i = 0; i < services->tenants_count; i++) {
+        struct policy_tenant *tenant = &services->tenants[i];
+        results[count] = tenant->result;
+        applicants[count] = (struct applicant){.tenant = tenant,
+                                               .result = &results[count],
+                                               .is_pending = tenant->result.problem == NULL};
+        count += tenant->result.policy_name != NULL;
+    }
     for (int r = 0; r < POLICY_RESOURCES; r++)
-        left[r] = limits[r].node_max;
-    /* The first round gives each namespace a guaranteed share. The second divides the rest among
-     * the namespaces that need more. */
-    compile_round(&compiler, tenants, result.namespaces_count, left, 2);
-    compile_round(&compiler, tenants, result.namespaces_count, left, 1);
-    result.budget_percent = budget_percent(tenants, result.namespaces_count, left);
-    result.sets = keep_array(arena, compiler.sets, compiler.sets_count, sizeof(compiler.sets[0]));
-    result.sets_count = compiler.sets_count;
-    mem_free(compiler.sets);
-    mem_free(compiler.shared);
-    mem_free(compiler.scratch);
-    pod_index_fini(&index);
-    return result;
+        node.left[r] = limits[r].node_max;
+    admit_round(&node, applicants, count, false);
+    admit_round(&node, applicants, count, true);
+    for (int r = 0; r < POLICY_RESOURCES; r++)
+        note_usage(&node, limits[r].node_max - node.left[r], limits[r].node_max);
+    const void *sets = arena_copy(arena, node.sets, node.sets_count * sizeof(node.sets[0])).data;
+    mem_free(node.sets);
+    mem_free(node.shared);
+    return (struct policy_result){.active = true,
+                                  .namespaces = results,
+                                  .namespaces_count = count,
+                                  .sets = sets,
+                                  .sets_count = node.sets_count,
+                                  .pods = list_pods(services, arena),
+                                  .budget_percent = node.budget_percent};
 }

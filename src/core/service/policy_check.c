@@ -32,8 +32,7 @@ static bool peer_matches(const struct connection *connection, const struct model
     if (other->space == NULL || !model_selector_matches(peer->pods, other->labels))
         return false;
     return peer->selects_namespaces
-               ? model_selector_matches(peer->namespaces,
-                                        pod_index_labels(connection->index, other->space))
+               ? model_selector_matches(peer->namespaces, &other->space->labels)
                : string_equal(connection->client.space->name, connection->server.space->name);
 }
 
@@ -79,14 +78,23 @@ bool policies_allow(const struct services *services, const struct connection *co
     return !selected;
 }
 
-struct party party_at(struct pod_index *index, uint32_t ip)
+static const struct pod_group *group_at(const struct pod_groups *groups, uint32_t ip)
 {
-    for (size_t i = 0; i < index->namespaces_count; i++) {
-        struct pod_namespace *space = &index->namespaces[i];
-        for (size_t j = space->groups_begin; j < space->groups_end; j++)
-            for (size_t k = index->groups[j].pods_begin; k < index->groups[j].pods_end; k++)
-                if (index->pods[k].ip == ip)
-                    return (struct party){space, &index->groups[j].labels, &index->groups[j], ip};
+    for (size_t i = 0; i < groups->count; i++)
+        for (size_t j = 0; j < groups->items[i].pods_count; j++)
+            if (groups->items[i].pods[j].ip == ip)
+                return &groups->items[i];
+    return NULL;
+}
+
+struct party party_at(const struct services *services, uint32_t ip)
+{
+    for (size_t i = 0; i < services->workloads_count; i++) {
+        const struct workload *workload = services->workloads[i];
+        const struct pod_group *group = group_at(&workload->groups, ip);
+        if (group != NULL)
+            return (struct party){pod_index_find(services, workload->namespace_name),
+                                  &group->labels, group, ip};
     }
     return (struct party){.ip = ip};
 }

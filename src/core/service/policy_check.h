@@ -2,24 +2,23 @@
 #ifndef SHOAL_SERVICE_POLICY_CHECK_H
 #define SHOAL_SERVICE_POLICY_CHECK_H
 
-#include "src/core/service/pod_index.h"
+#include "src/core/service/services_internal.h"
 
 /* One end of the connection. */
 struct party {
-    struct pod_namespace *space; /* NULL if it is not a pod. */
+    const struct pod_namespace *space; /* NULL if it is not a pod. */
     const struct model_pairs *labels;
     const struct pod_group *group; /* Has the named ports; may be NULL. */
     uint32_t ip;                   /* 0 if it has none. */
 };
 
 struct connection {
-    struct pod_index *index;
     struct party client, server;
     uint16_t port;
 };
 
 /* Returns the pod with this address, or else a party that is not a pod. O(pods). */
-struct party party_at(struct pod_index *index, uint32_t ip);
+struct party party_at(const struct services *services, uint32_t ip);
 /* Applies the client's policies for egress, or the server's for ingress. That party must be a
  * pod. */
 bool policies_allow(const struct services *services, const struct connection *connection,

@@ -28,14 +28,20 @@ static bool step(struct policy_compiler *compiler)
     return spend(compiler, POLICY_STEPS, 1);
 }
 
-static bool matches(struct policy_compiler *compiler, const struct kube_label_selector *selector,
-                    const struct model_pairs *labels)
+size_t policy_selector_steps(const struct kube_label_selector *selector)
 {
     size_t steps =
         LOOKUP_STEPS * (selector->match_labels.count + selector->match_expressions.count);
     KUBE_FOREACH (requirement, selector->match_expressions)
         steps += requirement->values.count;
-    return spend(compiler, POLICY_STEPS, steps) && model_selector_matches(selector, labels);
+    return steps;
+}
+
+static bool matches(struct policy_compiler *compiler, const struct kube_label_selector *selector,
+                    const struct model_pairs *labels)
+{
+    return spend(compiler, POLICY_STEPS, policy_selector_steps(selector)) &&
+           model_selector_matches(selector, labels);
 }
 
 static uint16_t named_port(struct policy_compiler *compiler, const struct pod_group *group,
@@ -56,11 +62,10 @@ static void push(struct policy_compiler *compiler, struct number_range range)
 
 static void push_pods(struct policy_compiler *compiler, const struct pod_group *group)
 {
-    if (!spend(compiler, POLICY_STEPS, group->pods_end - group->pods_begin))
+    if (!spend(compiler, POLICY_STEPS, group->pods_count))
         return;
-    for (size_t i = group->pods_begin; i < group->pods_end; i++)
-        push(compiler,
-             (struct number_range){compiler->index->pods[i].ip, compiler->index->pods[i].ip});
+    for (size_t i = 0; i < group->pods_count; i++)
+        push(compiler, (struct number_range){group->pods[i].ip, group->pods[i].ip});
 }
 
 static uint32_t find_shared(struct policy_compiler *compiler, uint64_t hash, size_t count)
@@ -68,12 +73,12 @@ static uint32_t find_shared(struct policy_compiler *compiler, uint64_t hash, siz
     if (!spend(compiler, POLICY_STEPS, compiler->shared_count / 16))
         return EMPTY;
     for (size_t i = 0; i < compiler->shared_count; i++) {
-        if (compiler->shared[i].hash != hash)
+        if (compiler->sets[compiler->shared[i]].hash != hash)
             continue;
-        const struct number_set *set = &compiler->sets[compiler->shared[i].index];
+        const struct number_set *set = &compiler->sets[compiler->shared[i]].set;
         if (set->count == count && spend(compiler, POLICY_STEPS, count / 8) &&
             memcmp(set->ranges, compiler->scratch, count * sizeof(set->ranges[0])) == 0)
-            return compiler->shared[i].index;
+            return compiler->shared[i];
     }
     return EMPTY;
 }
@@ -86,19 +91,19 @@ static uint32_t take_set(struct policy_compiler *compiler)
     compiler->scratch_count = 0;
     if (count == 0 || !spend(compiler, POLICY_STEPS, LOOKUP_STEPS))
         return EMPTY;
+    const uint64_t hash = count > 1 ? hash64(compiler->scratch, size_bytes, 0) : 0;
     if (count > 1) {
-        uint64_t hash = hash64(compiler->scratch, size_bytes, 0);
         uint32_t found = find_shared(compiler, hash, count);
         if (found != EMPTY || !spend(compiler, POLICY_SETS, 1) ||
             !spend(compiler, POLICY_ELEMENTS, count))
             return found;
         MEM_GROW(compiler->shared, compiler->shared_count, compiler->shared_capacity);
-        compiler->shared[compiler->shared_count++] = (struct shared_set){hash, index};
+        compiler->shared[compiler->shared_count++] = index;
     }
     struct number_range *ranges = arena_alloc(compiler->arena, count, sizeof(*ranges));
     memcpy(ranges, compiler->scratch, size_bytes);
     MEM_GROW(compiler->sets, compiler->sets_count, compiler->sets_capacity);
-    compiler->sets[compiler->sets_count++] = (struct number_set){ranges, count};
+    compiler->sets[compiler->sets_count++] = (struct hashed_set){{ranges, count}, hash};
     return index;
 }
 
@@ -120,40 +125,45 @@ static uint32_t one_port(struct policy_compiler *compiler, uint16_t port)
 
 struct rule_context {
     struct policy_compiler *compiler;
-    struct pod_namespace *space;
+    const struct pod_namespace *space;
     const struct model_policy_rule *rule;
     struct policy_target *targets;
     size_t targets_count;
-    size_t *groups; /* Indexes of the groups that the rule selects as peers. */
+    const struct pod_group **groups; /* The groups that the rule selects as peers. */
     size_t groups_count, groups_capacity;
     /* Indexes of the rule's pod set and ipBlock set. They are separate because a set of single
      * addresses can be a hash table. */
     uint32_t pods, blocks;
 };
 
-static void select_in(struct rule_context *context, struct pod_namespace *space,
+static void select_in(struct rule_context *context, const struct pod_namespace *space,
                       const struct kube_label_selector *selector)
 {
     struct policy_compiler *compiler = context->compiler;
-    for (size_t i = space->groups_begin; i < space->groups_end && step(compiler); i++) {
-        if (!matches(compiler, selector, &compiler->index->groups[i].labels))
-            continue;
-        MEM_GROW(context->groups, context->groups_count, context->groups_capacity);
-        context->groups[context->groups_count++] = i;
+    for (size_t i = 0; i < space->workloads_count && step(compiler); i++) {
+        const struct pod_groups *groups = &space->workloads[i]->groups;
+        for (size_t j = 0; j < groups->count && (j == 0 || step(compiler)); j++) {
+            if (!matches(compiler, selector, &groups->items[j].labels))
+                continue;
+            MEM_GROW(context->groups, context->groups_count, context->groups_capacity);
+            context->groups[context->groups_count++] = &groups->items[j];
+        }
     }
 }
 
 static void select_peer(struct rule_context *context, const struct model_policy_peer *peer)
 {
     struct policy_compiler *compiler = context->compiler;
-    struct pod_index *index = compiler->index;
+    const struct services *services = compiler->services;
+    MEM_GROW(compiler->peers, compiler->peers_count, compiler->peers_capacity);
+    compiler->peers[compiler->peers_count++] = peer;
     if (!peer->selects_namespaces) {
         select_in(context, context->space, peer->pods);
         return;
     }
-    for (size_t i = 0; i < index->namespaces_count && step(compiler); i++)
-        if (matches(compiler, peer->namespaces, pod_index_labels(index, &index->namespaces[i])))
-            select_in(context, &index->namespaces[i], peer->pods);
+    for (size_t i = 0; i < services->namespaces_count && step(compiler); i++)
+        if (matches(compiler, peer->namespaces, &services->namespaces[i].labels))
+            select_in(context, &services->namespaces[i], peer->pods);
 }
 
 static void push_block(struct policy_compiler *compiler, const struct model_policy_peer *peer)
@@ -182,7 +192,7 @@ static void find_peers(struct rule_context *context)
             select_peer(context, &rule->peers[i]);
     context->blocks = rule->all_peers ? POLICY_ANY : take_sorted_set(compiler);
     for (size_t i = 0; i < context->groups_count; i++)
-        push_pods(compiler, &compiler->index->groups[context->groups[i]]);
+        push_pods(compiler, context->groups[i]);
     context->pods = take_set(compiler);
 }
 
@@ -245,20 +255,19 @@ static void grant_peer_port(const struct rule_context *context,
                             const struct model_policy_port *port)
 {
     struct policy_compiler *compiler = context->compiler;
-    const struct pod_group *groups = compiler->index->groups;
     size_t count = context->groups_count;
     if (!spend(compiler, POLICY_STEPS, count))
         return;
     MEM_AUTO uint16_t *numbers = MEM_NEW_ARRAY(uint16_t, count + 1);
     for (size_t i = 0; i < count; i++)
-        numbers[i] = named_port(compiler, &groups[context->groups[i]], port);
+        numbers[i] = named_port(compiler, context->groups[i], port);
     for (size_t i = 0; i < count; i++) {
         uint16_t number = numbers[i];
         if (number == 0 || !spend(compiler, POLICY_STEPS, count - i))
             continue;
         for (size_t j = i; j < count; j++)
             if (numbers[j] == number) {
-                push_pods(compiler, &groups[context->groups[j]]);
+                push_pods(compiler, context->groups[j]);
                 numbers[j] = 0;
             }
         uint32_t peers = take_set(compiler);
@@ -287,7 +296,7 @@ static void compile_rule(struct rule_context *context, enum model_policy_directi
     }
 }
 
-void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
+void policy_compile(struct policy_compiler *compiler, const struct pod_namespace *space,
                     const struct model_network_policy *policy,
                     enum model_policy_direction direction, struct policy_target *targets,
                     size_t targets_count)

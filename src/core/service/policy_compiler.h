@@ -1,8 +1,8 @@
-/* Compiles the NetworkPolicies of one namespace within a budget. Used by policy_budget.c. */
+/* Compiles the NetworkPolicies of one namespace within a budget. */
 #ifndef SHOAL_SERVICE_POLICY_COMPILER_H
 #define SHOAL_SERVICE_POLICY_COMPILER_H
 
-#include "src/core/service/pod_index.h"
+#include "src/core/service/services_internal.h"
 
 enum policy_resource {
     POLICY_STEPS,    /* CPU time, in steps of about one string comparison each. */
@@ -12,23 +12,26 @@ enum policy_resource {
     POLICY_RESOURCES,
 };
 
+struct hashed_set {
+    struct number_set set;
+    uint64_t hash; /* Only for more than one range. */
+};
+
 /* Invariant: once `exhausted` is set, nothing more is produced, and all loops end early. */
 struct policy_compiler {
-    struct pod_index *index;
+    const struct services *services;
     struct arena *arena; /* Holds the results. */
     size_t budget[POLICY_RESOURCES];
     /* The resource that ran out, or POLICY_RESOURCES if none did. */
     enum policy_resource exhausted;
-    /* Shared by all namespaces. `shared` lists the sets of more than one range. */
-    struct number_set *sets;
+    struct hashed_set *sets;
     size_t sets_count, sets_capacity;
-    struct shared_set {
-        uint64_t hash;
-        uint32_t index;
-    } *shared;
+    uint32_t *shared; /* The indexes of the sets of more than one range. */
     size_t shared_count, shared_capacity;
     struct number_range *scratch; /* The set under construction. */
     size_t scratch_count, scratch_capacity;
+    const struct model_policy_peer **peers; /* The selectors that were evaluated. */
+    size_t peers_count, peers_capacity;
 };
 
 /* A pod group with pods on this node, and the traffic allowed for it so far in one direction. */
@@ -41,8 +44,10 @@ struct policy_target {
     size_t grants_count, grants_capacity;
 };
 
+/* Returns the cost of matching the selector once. */
+size_t policy_selector_steps(const struct kube_label_selector *selector);
 /* Adds what `policy` grants to the targets that it selects. They must belong to `space`. */
-void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
+void policy_compile(struct policy_compiler *compiler, const struct pod_namespace *space,
                     const struct model_network_policy *policy,
                     enum model_policy_direction direction, struct policy_target *targets,
                     size_t targets_count);

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
-#include "src/core/service/services_internal.h"
+#include "src/core/service/policy_tenants.h"
 #include "store/loops.h"
 #include "store/quarantine.h"
 
@@ -42,17 +42,19 @@ static const enum input inputs[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_SECRET] = INPUT_CERTIFICATE,
 };
 
+/* Returns true if no Service or policy needs to know about pods. */
+static bool is_idle(const struct services *services)
+{
+    return services->entries_count == 0 && services->policies_count == 0 &&
+           services->keys_count == 0;
+}
+
 /* Returns true if changes to this input are processed one object at a time. */
 static bool is_tracked(const struct services *services, enum input input)
 {
     return input == INPUT_SERVICE || input == INPUT_POLICY ||
+           (input == INPUT_NAMESPACE_LABELS && !is_idle(services)) ||
            (input == INPUT_MANUAL_ENDPOINTS && services->entries_count > 0);
-}
-
-/* Returns true if no Service or policy needs to know about pods. */
-static bool is_idle(const struct services *services)
-{
-    return services->entries_count == 0 && services->policies_count == 0;
 }
 
 static void forget_dirty(struct services *services)
@@ -88,12 +90,12 @@ void services_object_changed(struct services *services, const char *key)
     services->references_stale |=
         (input == INPUT_SERVICE || input == INPUT_CERTIFICATE) && has_gateways;
     services->pools_stale |= input == INPUT_POOL;
-    services->policies_stale |= input == INPUT_NAMESPACE_LABELS && services->policies_count > 0;
     if (services->all || !is_tracked(services, input))
         return;
-    /* Pods are not tracked while there is no Service or policy, and manual endpoints while there is
-     * no Service. The first such object therefore triggers a full scan. */
-    if (is_idle(services) || (input == INPUT_SERVICE && services->entries_count == 0) ||
+    /* Pods and manual endpoints are tracked only as far as Services and policies need them. The
+     * first Service and the first policy therefore trigger a full scan. */
+    if ((input == INPUT_POLICY && services->policies_count == 0) ||
+        (input == INPUT_SERVICE && services->entries_count == 0) ||
         services->keys_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
     else
@@ -160,8 +162,8 @@ void services_node_changed(struct services *services, const struct store *store,
 uint64_t services_delay_ms(const struct services *services)
 {
     if (services->all || services->keys_count > 0 || services->stale_count > 0 ||
-        services->addresses_stale || services->ingresses_stale || services->policies_stale ||
-        services->pools_stale || services->references_stale)
+        services->addresses_stale || services->ingresses_stale || services->pools_stale ||
+        services->references_stale)
         return 0;
     return services->dirty_count > 0 ? services->dirty_delay_ms : UINT64_MAX;
 }
@@ -191,6 +193,12 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
     return true;
 }
 
+static void read_namespace(struct services *services, const struct store *store, const char *name)
+{
+    if (pod_index_relabel(services, store, name))
+        policy_tenants_labels_changed(services);
+}
+
 /* Queues all known Services, manual endpoints and policies, and those in the store. Queues the
  * workloads too, unless no such object exists. */
 static void expand_all(struct services *services, const struct store *store)
@@ -212,9 +220,11 @@ static void expand_all(struct services *services, const struct store *store)
             object, store, model_key_prefix(model_kind_info(kinds[i]), NULL, text), .is_raw = true)
             add_key(services, object->key);
     for (size_t i = 0; i < services->workloads_count; i++)
-        mark_workload(services, services->workloads[i].uid);
+        mark_workload(services, services->workloads[i]->uid);
     if (services->keys_count > 0)
         store_each_node(store, add_node, &everyone);
+    for (size_t i = 0; i < services->namespaces_count; i++)
+        read_namespace(services, store, services->namespaces[i].name);
     services->all = false;
     services->dirty_delay_ms = 0;
 }
@@ -262,7 +272,12 @@ static void read_object(struct services *services, const struct store *store, co
     if (!model_key_parse(key, &parsed))
         return;
     if (inputs[parsed.kind] == INPUT_POLICY) {
-        services_read_policy(services, key, policy_body(store, key));
+        if (services_read_policy(services, key, policy_body(store, key)))
+            policy_tenants_policy_changed(services, parsed.namespace_name);
+        return;
+    }
+    if (inputs[parsed.kind] == INPUT_NAMESPACE_LABELS) {
+        read_namespace(services, store, parsed.name);
         return;
     }
     if (inputs[parsed.kind] == INPUT_MANUAL_ENDPOINTS) {
@@ -293,7 +308,6 @@ static bool step(struct services *services, const struct services_source *source
         store_enter(source->store, workload != NULL ? workload->key : "");
         services_read_workload(services, source, mark.uid);
         store_leave(source->store);
-        services->policies_stale |= services->policies_count > 0;
     } else {
         return false;
     }
@@ -364,9 +378,5 @@ bool services_refresh(struct services *services, const struct services_source *s
         services_settle_addresses(services);
     if (steps_max > 0 && services->references_stale)
         gateways_resolve(services, source->store);
-    if (steps_max > 0 && services->policies_stale) {
-        services->policies_revision++;
-        services->policies_stale = false;
-    }
     return services_delay_ms(services) == UINT64_MAX;
 }

@@ -12,6 +12,8 @@
 #include "service/port_requests.h"
 #include "service/refresh.h"
 #include "src/core/service/ingress_table.h"
+#include "src/core/service/pod_index.h"
+#include "src/core/service/sorted.h"
 
 /* Maximum removed Services remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024
@@ -63,8 +65,9 @@ struct workload {
     size_t templates_count, templates_capacity;
     /* A Bloom filter of the templates' labels; see `services_may_select`. */
     uint64_t label_bits;
-    size_t ready_count; /* Its Ready pods, when it was last read. */
-    bool changed;       /* The templates must be reloaded. */
+    struct pod_groups groups; /* Maintained only while the cluster has NetworkPolicies. */
+    size_t ready_count;       /* Its Ready pods, when it was last read. */
+    bool changed;             /* The templates must be reloaded. */
 };
 
 /* A user-written Endpoints or EndpointSlice object. */
@@ -98,13 +101,18 @@ struct services {
     /* The latest revision, and the revision up to which removed Services are no longer
      * remembered. */
     uint64_t revision, forgotten_revision;
-    struct workload *workloads;
+    struct workload **workloads;
     size_t workloads_count, workloads_capacity;
+    struct pod_namespace *namespaces; /* Those of `workloads`, sorted by name. */
+    size_t namespaces_count, namespaces_capacity;
     struct manual *manual;
     size_t manual_count, manual_capacity;
     struct policy *policies;
     size_t policies_count, policies_capacity;
     uint64_t policies_revision;
+    uint64_t policies_node; /* The node that `tenants` is for; 0 before the first compilation. */
+    struct policy_tenant *tenants; /* Sorted by name. */
+    size_t tenants_count, tenants_capacity;
     struct model_address_pool *pools;
     size_t pools_count, pools_capacity;
     struct floating_address *floating; /* Sorted. Outdated while `addresses_stale` is set. */
@@ -112,7 +120,6 @@ struct services {
     size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
     /* Changes that the next refresh must process. */
     bool all;
-    bool policies_stale; /* The compiled policies may have changed. */
     char **keys;
     size_t keys_count, keys_capacity;
     struct dirty_workload *dirty;
@@ -130,6 +137,7 @@ struct services {
 };
 
 /* ---- table.c */
+void services_free_workload(struct workload *workload);
 /* Returns the Service's index or insertion point. */
 size_t services_index_of(const struct services *services, const char *namespace_name,
                          const char *name, bool *ret_found);
@@ -203,8 +211,8 @@ size_t services_manual_index(const struct services *services, const char *namesp
                              const char *key);
 
 /* ---- policies.c */
-/* Updates a NetworkPolicy. An empty `body` removes it. */
-void services_read_policy(struct services *services, const char *key, struct bytes body);
+/* Updates a NetworkPolicy. An empty `body` removes it. Returns true if it has changed. */
+bool services_read_policy(struct services *services, const char *key, struct bytes body);
 void services_free_policies(struct services *services);
 /* Returns the policies of a namespace, sorted by name. O(log n). */
 const struct policy *services_policies_of(const struct services *services,

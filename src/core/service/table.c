@@ -5,7 +5,7 @@
 #include "base/bisect.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "src/core/service/services_internal.h"
+#include "src/core/service/policy_tenants.h"
 
 struct services *services_new(struct number_range range)
 {
@@ -31,7 +31,7 @@ static void free_entry(struct entry *entry)
     mem_free(entry);
 }
 
-static void free_workload(struct workload *workload)
+void services_free_workload(struct workload *workload)
 {
     for (size_t i = 0; i < workload->templates_count; i++) {
         model_pod_template_fini(&workload->templates[i].spec);
@@ -39,6 +39,8 @@ static void free_workload(struct workload *workload)
     }
     mem_free(workload->templates);
     mem_free(workload->namespace_name);
+    pod_groups_fini(&workload->groups);
+    mem_free(workload);
 }
 
 void services_free(struct services *services)
@@ -50,16 +52,20 @@ void services_free(struct services *services)
         free_entry(entry);
     }
     for (size_t i = 0; i < services->workloads_count; i++)
-        free_workload(&services->workloads[i]);
+        services_free_workload(services->workloads[i]);
+    for (size_t i = 0; i < services->namespaces_count; i++)
+        pod_namespace_fini(&services->namespaces[i]);
     for (size_t i = 0; i < services->manual_count; i++)
         services_free_manual(&services->manual[i]);
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
     services_free_policies(services);
+    policy_tenants_free(services);
     services_free_pools(services);
     ingress_table_fini(&services->ingresses);
     mem_free(services->entries);
     mem_free(services->workloads);
+    mem_free(services->namespaces);
     mem_free(services->manual);
     mem_free(services->keys);
     mem_free(services->dirty);
@@ -203,9 +209,7 @@ static void forget_removed(struct services *services)
 void services_remove(struct services *services, size_t index)
 {
     struct entry *entry = services->entries[index];
-    services->entries_count--;
-    memmove(&services->entries[index], &services->entries[index + 1],
-            (services->entries_count - index) * sizeof(services->entries[0]));
+    SORTED_REMOVE(services->entries, index);
     services->stale_count -= entry->stale;
     entry->stale = false;
     model_service_fini(&entry->spec);
@@ -225,11 +229,7 @@ static struct entry *add(struct services *services, size_t place, const struct m
     entry->namespace_name = mem_strdup(spec->namespace_name);
     entry->name = mem_strdup(spec->name);
     arena_init(&entry->endpoints, SIZE_MAX);
-    MEM_GROW(services->entries, services->entries_count, services->entries_capacity);
-    memmove(&services->entries[place + 1], &services->entries[place],
-            (services->entries_count - place) * sizeof(services->entries[0]));
-    services->entries[place] = entry;
-    services->entries_count++;
+    SORTED_INSERT(services->entries, place, entry);
     link_newest(services, entry);
     return entry;
 }
@@ -280,5 +280,5 @@ void services_validate(const struct services *services)
     ASSERT(stale_count == services->stale_count && removed_count == services->removed_count);
     ASSERT(listed_count == services->entries_count + removed_count);
     for (size_t i = 1; i < services->workloads_count; i++)
-        ASSERT(memcmp(services->workloads[i - 1].uid, services->workloads[i].uid, 16) < 0);
+        ASSERT(memcmp(services->workloads[i - 1]->uid, services->workloads[i]->uid, 16) < 0);
 }

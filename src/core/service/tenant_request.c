@@ -16,25 +16,23 @@ static const char *check_policies(const struct services *services, const struct 
                                   const struct tenant_request *request, const struct address *to,
                                   bool is_pod)
 {
-    struct pod_index index;
     struct pod_namespace own = {.name = request->namespace_name};
-    struct connection connection = {.index = &index,
-                                    .client = {.space = &own, .labels = &request->labels},
+    struct connection connection = {.client = {.space = &own, .labels = &request->labels},
                                     .server.ip = ip_of(to),
                                     .port = to->port};
     const char *problem = NULL;
     if (services->policies_count == 0)
         return NULL;
-    pod_index_init(&index, services, store);
+    (void)pod_namespace_read(&own, store, own.name);
     if (is_pod)
-        connection.server = party_at(&index, ip_of(to));
+        connection.server = party_at(services, ip_of(to));
     if (is_pod && connection.server.space == NULL)
         problem = "no pod has this address";
     else if (!policies_allow(services, &connection, MODEL_POLICY_EGRESS))
         problem = "the NetworkPolicies of this namespace do not allow egress to it";
     else if (is_pod && !policies_allow(services, &connection, MODEL_POLICY_INGRESS))
         problem = "the NetworkPolicies of the server do not allow ingress from this namespace";
-    pod_index_fini(&index);
+    pod_namespace_fini(&own);
     return problem;
 }
 

@@ -289,8 +289,8 @@ const struct services *core_services(struct core *core)
 
 struct policy_result core_network_policies(struct core *core, struct arena *arena)
 {
-    const struct services_source source = source_of(core);
-    return services_compile_policies(core_services(core), &source, core->node, arena);
+    (void)core_refresh_services(core, SIZE_MAX);
+    return services_compile_policies(core->services, core->node, arena);
 }
 
 bool core_gateway_allows(const struct core *core, const char *key, struct bytes body,

@@ -192,8 +192,7 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
                   struct error *error)
 {
     const struct podnet_attached *attached = remember(podnet, pod, ip);
-    podnet_isolate_pod(podnet, ip);
-    if (podnet_publish(podnet, pod, ip, error) == 0 &&
+    if (podnet_isolate_pod(podnet, ip, error) == 0 && podnet_publish(podnet, pod, ip, error) == 0 &&
         (!podnet_allows_metadata(podnet, pod->tenant) ||
          podnet_write_metadata_clients(podnet, error) == 0) &&
         podnet_wire(podnet, netns_fd, attached, error) == 0)

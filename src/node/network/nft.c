@@ -175,6 +175,23 @@ void nft_chain_clear(struct nft *nft, const char *chain)
     nft_end(nft);
 }
 
+void nft_chain_delete(struct nft *nft, const char *chain)
+{
+    nft_chain_clear(nft, chain);
+    nft_begin(nft, NFT_MSG_DELCHAIN, 0);
+    nft_put_text(nft->message, NFTA_CHAIN_TABLE, nft->table);
+    nft_put_text(nft->message, NFTA_CHAIN_NAME, chain);
+    nft_end(nft);
+}
+
+void nft_set_delete(struct nft *nft, const char *set)
+{
+    nft_begin(nft, NFT_MSG_DELSET, 0);
+    nft_put_text(nft->message, NFTA_SET_TABLE, nft->table);
+    nft_put_text(nft->message, NFTA_SET_NAME, set);
+    nft_end(nft);
+}
+
 void nft_set(struct nft *nft, const struct nft_set *set)
 {
     uint32_t flags = (set->data_type != 0 ? NFT_SET_MAP : 0) |

@@ -87,6 +87,8 @@ struct nft_chain {
 void nft_chain(struct nft *nft, const struct nft_chain *chain);
 /* Deletes all rules of a chain. */
 void nft_chain_clear(struct nft *nft, const char *chain);
+/* Deletes a chain with its rules. Nothing may jump to it. */
+void nft_chain_delete(struct nft *nft, const char *chain);
 
 struct nft_set {
     const char *name;
@@ -98,6 +100,8 @@ struct nft_set {
     uint32_t dynamic_max; /* If nonzero, nft_update() adds up to this many elements. */
 };
 void nft_set(struct nft *nft, const struct nft_set *set);
+/* No rule may use the set. */
+void nft_set_delete(struct nft *nft, const char *set);
 
 struct nft_element {
     const void *key;

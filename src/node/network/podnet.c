@@ -67,6 +67,7 @@ void podnet_close(struct podnet *podnet)
     podnet_close_watch(podnet);
     for (size_t i = 0; i < podnet->endpoints_count; i++)
         fd_close(podnet->endpoint_fds[i]);
+    podnet_forget_policies(podnet);
     pool_fini(&podnet->pool);
     mem_free(podnet->attached);
     mem_free(podnet->metadata_tenants);
@@ -141,6 +142,7 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
     if (result == 0) {
         podnet->network = podnet_ip_of(subnet);
         podnet->prefix_bits = prefix_bits;
+        podnet_forget_policies(podnet);
         pool_fini(&podnet->pool);
         pool_init(&podnet->pool, UINT32_C(1) << (32 - prefix_bits));
         for (size_t i = 0; i < podnet->peers_count; i++)

@@ -115,8 +115,10 @@ struct podnet {
     uint16_t hold_queue;   /* 0 if there is none. */
     bool lacks_queues;     /* The kernel rejected the rule for `hold_queue`. */
     bool frontends_dirty, service_routes_dirty;
-    bool has_policies; /* A policy table exists, possibly from a previous agent. */
-    /* The NetworkPolicy table must be rewritten: another program changed it, or its node list is
+    bool has_policies;         /* A policy table exists, possibly from a previous agent. */
+    bool has_written_policies; /* This agent wrote that table. */
+    struct policy_layout *policy_layout; /* Its contents, or NULL if they are in doubt. */
+    /* The NetworkPolicy table must be updated: another program changed it, or its node list is
      * outdated. */
     bool policies_lost;
     struct pool pool;
@@ -326,12 +328,14 @@ void podnet_check_source(const struct podnet *podnet, struct nft *nft, const cha
 /* Adds or deletes the elements of a restricted frontend. */
 void podnet_put_sources(struct nft *nft, const struct frontend *frontend, bool add);
 
-/* ---- network_policy_rules.c */
+/* ---- policy_table.c */
+/* Makes the next update replace the whole table. */
+void podnet_forget_policies(struct podnet *podnet);
 bool podnet_is_policy_table(const struct podnet *podnet, const char *table);
 int podnet_remove_policies(struct podnet *podnet, struct error *error);
 /* Blocks a new pod's traffic until its NetworkPolicies are known. Does nothing if there are no
- * policies. */
-void podnet_isolate_pod(struct podnet *podnet, uint32_t ip);
+ * policies. Fails while this agent's table is missing. */
+int podnet_isolate_pod(struct podnet *podnet, uint32_t ip, struct error *error);
 
 /* ---- reconcile.c */
 int podnet_open_watch(struct podnet *podnet, struct error *error);

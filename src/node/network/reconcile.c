@@ -225,10 +225,14 @@ static bool is_deletion(const struct nlmsghdr *header)
 static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
 {
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
+    /* An added rule or element can open the table, and no update would remove it. */
+    if (table != NULL && podnet_is_policy_table(podnet, nla_data(table))) {
+        podnet->policies_lost = true;
+        podnet_forget_policies(podnet);
+    }
     if (table == NULL || !is_deletion(header))
         return;
     podnet->rules_dirty |= string_equal(nla_data(table), podnet->name);
-    podnet->policies_lost |= podnet_is_policy_table(podnet, nla_data(table));
     podnet->frontends_dirty |= podnet_is_frontends_table(podnet, nla_data(table));
     podnet->gateway_dirty |= podnet_is_forwarding_table(podnet, nla_data(table));
 }
@@ -351,6 +355,7 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
     if (!read_all(podnet, podnet->rules_events, ret_changes)) {
         podnet->gateway_dirty = podnet->rules_dirty = podnet->frontends_dirty = true;
         podnet->policies_lost |= podnet->has_policies;
+        podnet_forget_policies(podnet);
         ret_changes->docker_started = true;
     }
     ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty ||

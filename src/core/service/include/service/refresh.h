@@ -42,11 +42,10 @@ uint64_t services_delay_ms(const struct services *services);
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max);
 
-/* Compiles the NetworkPolicies for the pods of `node` into `arena`. Call after `services_refresh`
- * has completed. A policy that does not decode isolates its namespace. O(pods of the cluster), plus
- * a fixed work budget. */
-struct policy_result services_compile_policies(const struct services *services,
-                                               const struct services_source *source, uint64_t node,
+/* Compiles the NetworkPolicies for the pods of `node`. Call after `services_refresh` has completed.
+ * The result is valid as long as `arena`, and until the next call. A policy that does not decode
+ * isolates its namespace. Compiles only what a change has affected, and copies the other grants. */
+struct policy_result services_compile_policies(struct services *services, uint64_t node,
                                                struct arena *arena);
 
 /* Returns NULL if the request may connect to `to`, or else the reason. A Service address is
