@@ -114,12 +114,24 @@ static struct granted granted_to(const struct entry *entry)
                             .ports = sum_ports(entry)};
 }
 
-static void grant(const struct request *request, uint32_t value)
+static uint64_t held_key(const struct request *request, uint32_t value)
 {
+    return request->kind == REQUEST_ADDRESS ? value : services_port_key(request->protocol, value);
+}
+
+/* Returns false, and grants nothing, if the value is 0 or a Service has it. */
+static bool grant(struct services *services, const struct request *request, uint32_t value)
+{
+    const struct held_value held = {held_key(request, value), &request->entry->value};
+    size_t at;
+    if (value == 0 || services_holder(services, held.key, &at) != NULL)
+        return false;
+    SORTED_INSERT(services->held, at, held);
     if (request->kind == REQUEST_ADDRESS)
         *request->address = value;
     else
         *request->port = (uint16_t)value;
+    return true;
 }
 
 /* Returns true if the requested address or port belongs to the API's Service or an older Service.
@@ -154,23 +166,24 @@ static bool is_reserved(const struct services *services, const struct request *r
                                         request->value));
 }
 
-static void grant_all(const struct services *services, const struct request *requests, size_t count)
+static void grant_all(struct services *services, const struct request *requests, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         bool taken = is_taken(services, requests, i) || is_reserved(services, &requests[i]);
         *requests[i].taken |= taken;
         if (!taken)
-            grant(&requests[i], requests[i].value);
+            (void)grant(services, &requests[i], requests[i].value);
     }
     for (size_t i = 0; i < count; i++) {
         const struct request *request = &requests[i];
         const char *namespace_name = request->entry->namespace_name, *name = request->entry->name;
         if (!is_taken(services, requests, i) || !request->replaced)
             continue;
-        grant(request, request->kind == REQUEST_ADDRESS
-                           ? services_choose_address(services, namespace_name, name)
-                           : services_choose_port(services, request->protocol, namespace_name, name,
-                                                  request->index, NULL, 0));
+        (void)grant(services, request,
+                    request->kind == REQUEST_ADDRESS
+                        ? services_choose_address(services, namespace_name, name)
+                        : services_choose_port(services, request->protocol, namespace_name, name,
+                                               request->index, NULL, 0));
     }
 }
 
@@ -188,14 +201,55 @@ void services_settle_addresses(struct services *services)
         count += put_requests(entry, requests + count);
     }
     qsort(requests, count, sizeof(requests[0]), compare);
+    services->held_count = 0;
+    services->has_address_conflict = services->has_port_conflict = false;
     grant_all(services, requests, count);
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         struct granted now = granted_to(entry);
+        services->has_address_conflict |= now.address_taken;
+        services->has_port_conflict |= now.port_taken;
         if (now.address != before[i].address || now.address_taken != before[i].address_taken ||
             now.port_taken != before[i].port_taken || now.ports != before[i].ports)
             services_touch(services, services->entries[i]);
     }
     services_settle_floating(services);
     services->addresses_stale = false;
+}
+
+/* ---- One Service. Without a conflict, the order of the requests does not matter. */
+
+static bool may_affect_others(const struct services *services, const struct request *request)
+{
+    return request->kind == REQUEST_ADDRESS ? services->has_address_conflict
+                                            : services->has_port_conflict;
+}
+
+void services_release_addresses(struct services *services, struct entry *entry)
+{
+    MEM_AUTO struct request *requests =
+        MEM_NEW_ARRAY(struct request, 1 + 2 * entry->spec.ports_count);
+    const size_t count = put_requests(entry, requests);
+    services->addresses_stale |= entry->spec.floating_ip != 0;
+    for (size_t i = 0, at; i < count; i++) {
+        const struct request *request = &requests[i];
+        const uint32_t value =
+            request->kind == REQUEST_ADDRESS ? *request->address : *request->port;
+        if (services_holder(services, held_key(request, value), &at) != NULL)
+            SORTED_REMOVE(services->held, at);
+        services->addresses_stale |= may_affect_others(services, request);
+    }
+}
+
+void services_request_addresses(struct services *services, struct entry *entry)
+{
+    MEM_AUTO struct request *requests =
+        MEM_NEW_ARRAY(struct request, 1 + 2 * entry->spec.ports_count);
+    const size_t count = put_requests(entry, requests);
+    services->addresses_stale |= entry->spec.floating_ip != 0;
+    for (size_t i = 0; i < count && !services->addresses_stale; i++)
+        services->addresses_stale = may_affect_others(services, &requests[i]) ||
+                                    is_taken(services, &requests[i], 0) ||
+                                    is_reserved(services, &requests[i]) ||
+                                    !grant(services, &requests[i], requests[i].value);
 }

@@ -76,7 +76,6 @@ static void claim_hosts(struct ingress_table *table, const struct ingress_record
                                .since_wall_ms =
                                    max_u64(record->created_wall_ms, table->class_wall_ms),
                                .is_guest = is_guest(record),
-                               .spans_labels = true,
                                .record = record};
     for (size_t i = 0; i < record->hosts_count; i++) {
         claim.host = record->hosts[i];

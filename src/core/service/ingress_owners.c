@@ -1,16 +1,16 @@
-/* Decides which namespace owns each host and which Ingresses fit the budgets, and reports the
- * problems (service/ingress.h). */
+/* Finds the owners of hosts, decides which Ingresses fit the budgets, and reports the problems
+ * (service/ingress.h). */
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
-#include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "src/core/service/services_internal.h"
 
-static int compare_ages(const struct ingress_record *a, const struct ingress_record *b)
+int ingress_compare_ages(const struct ingress_record *a, const struct ingress_record *b)
 {
     if (a->created_wall_ms != b->created_wall_ms)
         return a->created_wall_ms < b->created_wall_ms ? -1 : 1;
@@ -19,61 +19,19 @@ static int compare_ages(const struct ingress_record *a, const struct ingress_rec
 
 /* ---- Hosts */
 
-static int compare_owners(const void *left, const void *right)
+size_t ingress_table_host_index(const struct ingress_table *table, const char *host)
 {
-    const struct host_owner *a = left, *b = right;
-    int order = strcmp(a->host.name, b->host.name);
-    if (order == 0)
-        order = (int)a->host.is_fallback - (int)b->host.is_fallback;
-    if (order == 0)
-        order = (int)a->is_guest - (int)b->is_guest;
-    if (order == 0)
-        order = compare_u64(a->since_wall_ms, b->since_wall_ms);
-    if (order == 0)
-        order = compare_ages(a->record, b->record);
-    return order != 0 ? order : strcmp(a->namespace_name, b->namespace_name);
-}
-
-static void add_claims(struct ingress_table *table, const struct ingress_record *record)
-{
-    for (size_t i = 0; record->gateway == NULL && record->is_served && i < record->hosts_count; i++)
-        ingress_table_add_claim(table, (struct host_owner){.host = record->hosts[i],
-                                                           .namespace_name = record->namespace_name,
-                                                           .since_wall_ms = record->created_wall_ms,
-                                                           .record = record});
-}
-
-/* Assigns hosts to namespaces. An Ingress that is over budget keeps its hosts. Otherwise another
- * namespace could take one, only to lose it when the Ingress fits again. */
-static void settle_hosts(struct ingress_table *table)
-{
-    for (size_t i = 0; i < table->records_count; i++)
-        add_claims(table, table->records[i]);
-    const size_t count = table->owners_count;
-    if (count > 0)
-        qsort(table->owners, count, sizeof(table->owners[0]), compare_owners);
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++)
-        if (kept == 0 ||
-            !string_equal(table->owners[kept - 1].host.name, table->owners[i].host.name))
-            table->owners[kept++] = table->owners[i];
-        else if (string_equal(table->owners[kept - 1].namespace_name,
-                              table->owners[i].namespace_name))
-            table->owners[kept - 1].spans_labels |= table->owners[i].spans_labels;
-    table->owners_count = kept;
-}
-
-static int compare_host(const void *host, const void *owner)
-{
-    return strcmp(host, ((const struct host_owner *)owner)->host.name);
+    size_t at;
+    BISECT(at, table->owners_count, strcmp(table->owners[at].host.name, host) < 0);
+    return at;
 }
 
 static const struct host_owner *find_owner(const struct ingress_table *table, const char *host)
 {
-    if (table->owners_count == 0)
-        return NULL;
-    return bsearch(host, table->owners, table->owners_count, sizeof(table->owners[0]),
-                   compare_host);
+    const size_t at = ingress_table_host_index(table, host);
+    return at < table->owners_count && string_equal(table->owners[at].host.name, host)
+               ? &table->owners[at]
+               : NULL;
 }
 
 static bool is_foreign(const struct host_owner *owner, const char *namespace_name)
@@ -137,7 +95,7 @@ const char *services_foreign_host_under(const struct services *services, const c
     for (size_t i = 0; i < services->ingresses.owners_count; i++) {
         const struct host_owner *owner = &services->ingresses.owners[i];
         if (ingress_wildcard_covers(wildcard, owner->host.name) &&
-            is_foreign(owner, namespace_name))
+            is_foreign(find_owner(&services->ingresses, owner->host.name), namespace_name))
             return owner->host.name;
     }
     return NULL;
@@ -166,38 +124,65 @@ static int compare_by_namespace(const void *left, const void *right)
 {
     const struct ingress_record *const *a = left, *const *b = right;
     int order = strcmp((*a)->namespace_name, (*b)->namespace_name);
-    return order != 0 ? order : compare_ages(*a, *b);
+    return order != 0 ? order : ingress_compare_ages(*a, *b);
 }
 
-static struct ingress_usage largest_of(struct ingress_usage a, struct ingress_usage b)
+struct ingress_usage ingress_table_largest(const struct ingress_table *table)
 {
-    return (struct ingress_usage){max_u64(a.routes_count, b.routes_count),
-                                  max_u64(a.certificates_count, b.certificates_count),
-                                  max_u64(a.size_bytes, b.size_bytes)};
-}
-
-static void settle_budgets(struct ingress_table *table)
-{
-    struct ingress_record **served = MEM_NEW_ARRAY(struct ingress_record *, table->records_count);
-    struct ingress_usage used = {0}, wanted = {0};
-    size_t count = 0;
-    table->largest = wanted;
+    struct ingress_usage largest = {0};
     for (size_t i = 0; i < table->records_count; i++) {
-        table->records[i]->is_admitted = false;
-        if (table->records[i]->is_served)
-            served[count++] = table->records[i];
+        const struct ingress_usage *wanted = &table->records[i]->wanted;
+        largest =
+            (struct ingress_usage){max_u64(largest.routes_count, wanted->routes_count),
+                                   max_u64(largest.certificates_count, wanted->certificates_count),
+                                   max_u64(largest.size_bytes, wanted->size_bytes)};
     }
-    qsort(served, count, sizeof(served[0]), compare_by_namespace);
+    return largest;
+}
+
+/* Lists the records of a namespace, or with NULL, of all. The caller frees the list. */
+static struct ingress_record **list_records(const struct ingress_table *table,
+                                            const char *namespace_name, size_t *ret_count)
+{
+    char ingresses[MODEL_KEY_TEXT_BYTES_MAX], prefix[2 * MODEL_KEY_TEXT_BYTES_MAX];
+    size_t capacity = 1;
+    struct ingress_record **records = MEM_NEW(struct ingress_record *);
+    *ret_count = 0;
+    for (size_t kind = 0; kind <= MODEL_GATEWAY_KINDS_COUNT; kind++) {
+        TEXT_FORMAT(prefix, "%s%s%s",
+                    kind < MODEL_GATEWAY_KINDS_COUNT
+                        ? model_gateway_kinds[kind].key_prefix
+                        : model_key_prefix(&model_kind_ingress, NULL, ingresses),
+                    namespace_name != NULL ? namespace_name : "",
+                    namespace_name != NULL ? "/" : "");
+        for (size_t i = ingress_table_index(table, prefix);
+             i < table->records_count && string_has_prefix(table->records[i]->key, prefix); i++) {
+            MEM_GROW(records, *ret_count, capacity);
+            records[*ret_count] = table->records[i];
+            *ret_count += table->records[i]->namespace_name != NULL;
+        }
+    }
+    return records;
+}
+
+bool ingress_table_admit(struct ingress_table *table, const char *namespace_name)
+{
+    size_t count;
+    MEM_AUTO struct ingress_record **records = list_records(table, namespace_name, &count);
+    struct ingress_usage used = {0}, wanted = {0};
+    bool has_changed = false;
+    qsort(records, count, sizeof(records[0]), compare_by_namespace);
     for (size_t i = 0; i < count; i++) {
-        if (i > 0 && !string_equal(served[i - 1]->namespace_name, served[i]->namespace_name))
+        struct ingress_record *record = records[i];
+        if (i > 0 && !string_equal(records[i - 1]->namespace_name, record->namespace_name))
             used = wanted = (struct ingress_usage){0};
-        wanted = add(wanted, served[i]->usage);
-        table->largest = largest_of(table->largest, wanted);
-        served[i]->is_admitted = fits(add(used, served[i]->usage), budget);
-        if (served[i]->is_admitted)
-            used = add(used, served[i]->usage);
+        const bool is_admitted = record->is_served && fits(add(used, record->usage), budget);
+        record->wanted = wanted = record->is_served ? add(wanted, record->usage) : wanted;
+        used = is_admitted ? add(used, record->usage) : used;
+        has_changed |= is_admitted != record->is_admitted;
+        record->is_admitted = is_admitted;
     }
-    mem_free(served);
+    return has_changed;
 }
 
 bool services_ingress_is_admitted(const struct services *services, const char *key)
@@ -270,21 +255,15 @@ static void hash_problem(void *context, const char *reason, const char *message)
     *hash = hash64(message, strlen(message), *hash);
 }
 
-void ingress_table_settle(struct ingress_table *table)
+void ingress_table_review(struct ingress_table *table, struct ingress_record *record)
 {
-    uint64_t revision = table->revision + 1;
-    settle_hosts(table);
-    settle_budgets(table);
-    for (size_t i = 0; i < table->records_count; i++) {
-        struct ingress_record *record = table->records[i];
-        uint64_t hash = 0;
-        if (record->gateway != NULL)
-            continue;
-        each_problem(table, record, hash_problem, &hash);
-        if (hash != record->problems_hash)
-            table->revision = record->revision = revision;
-        record->problems_hash = hash;
-    }
+    uint64_t hash = 0;
+    if (record->gateway != NULL)
+        return;
+    each_problem(table, record, hash_problem, &hash);
+    if (hash != record->problems_hash)
+        record->revision = ++table->revision;
+    record->problems_hash = hash;
 }
 
 uint64_t services_each_changed_ingress(const struct services *services, uint64_t revision,
@@ -354,12 +333,11 @@ bool ingress_table_has_room(const struct ingress_table *table, const struct ingr
                             struct buf *reason)
 {
     struct ingress_usage total = usage;
-    for (size_t i = 0; i < table->records_count; i++) {
-        const struct ingress_record *other = table->records[i];
-        if (other != stored && other->is_admitted &&
-            string_equal(other->namespace_name, namespace_name))
-            total = add(total, other->usage);
-    }
+    size_t count;
+    MEM_AUTO struct ingress_record **others = list_records(table, namespace_name, &count);
+    for (size_t i = 0; i < count; i++)
+        if (others[i] != stored && others[i]->is_admitted)
+            total = add(total, others[i]->usage);
     if (fits(total, budget) || (stored != NULL && stored->is_served && fits(usage, stored->usage)))
         return true;
     put_budget(reason);

@@ -4,8 +4,9 @@
 
 #include "base/hash.h"
 #include "src/core/service/services_internal.h"
+#include "store/quarantine.h"
 
-size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
+static size_t read_all_ingresses(struct services *services, const struct store *store, size_t steps)
 {
     struct ingress_table *table = &services->ingresses;
     wall_ms_t oldest_wall_ms = 0;
@@ -16,7 +17,6 @@ size_t services_read_ingresses(struct services *services, const struct store *st
     gateways_attach(table, store);
     gateways_claim(table);
     ingress_table_settle(table);
-    services->references_stale = table->gateway_records_count > 0;
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *record = table->records[i];
         if (ingress_record_needs_ports(record) &&
@@ -31,7 +31,45 @@ size_t services_read_ingresses(struct services *services, const struct store *st
         oldest_wall_ms != services->ingress_wall_ms || addresses_hash != table->addresses_hash;
     table->addresses_hash = addresses_hash;
     services->ingress_wall_ms = oldest_wall_ms;
-    services->ingresses_stale = false;
+    return steps;
+}
+
+/* Returns the record's age if it is at least that of the oldest Ingress, or else 0. */
+static wall_ms_t age_if_oldest(const struct services *services, const struct ingress_record *record)
+{
+    return record != NULL && ingress_record_needs_ports(record) &&
+                   (services->ingress_wall_ms == 0 ||
+                    record->created_wall_ms <= services->ingress_wall_ms)
+               ? record->created_wall_ms
+               : 0;
+}
+
+static void read_one_ingress(struct services *services, const struct store *store, size_t *steps)
+{
+    struct ingress_table *table = &services->ingresses;
+    MEM_AUTO char *key = table->changed[--table->changed_count];
+    store_enter(store, key);
+    struct ingress_record *before = ingress_table_replace(table, store, key, steps);
+    store_leave(store);
+    struct ingress_record *after = ingress_table_find(table, key);
+    if (before == after)
+        return;
+    if (age_if_oldest(services, before) != age_if_oldest(services, after) ||
+        !ingress_table_settle_one(table, before, after))
+        ingress_table_mark(table, NULL);
+    if (before != NULL)
+        ingress_record_free(before);
+}
+
+size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
+{
+    struct ingress_table *table = &services->ingresses;
+    while (steps > 0 && table->changed_count > 0)
+        read_one_ingress(services, store, &steps);
+    if (!table->is_settled)
+        steps = read_all_ingresses(services, store, steps);
+    services->references_stale = table->gateway_records_count > 0;
+    services->ingresses_stale = !table->is_settled || table->changed_count > 0;
     return steps;
 }
 

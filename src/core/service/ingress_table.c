@@ -1,13 +1,14 @@
 #include "src/core/service/ingress_table.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/kind.h"
 #include "model/kube/kubernetes.h"
+#include "src/core/service/sorted.h"
 #include "store/loops.h"
 
 /* Decoding this many bytes of JSON counts as one step of the refresh budget. */
@@ -180,23 +181,37 @@ void ingress_table_fini(struct ingress_table *table)
     mem_free(table->records);
     mem_free(table->owners);
     mem_free(table->grants);
+    ingress_table_mark(table, NULL);
 }
 
-static int compare_key(const void *key, const void *element)
+size_t ingress_table_index(const struct ingress_table *table, const char *key)
 {
-    return strcmp(key, (*(const struct ingress_record *const *)element)->key);
+    size_t at;
+    BISECT(at, table->records_count, strcmp(table->records[at]->key, key) < 0);
+    return at;
 }
 
 struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key)
 {
-    if (table->records_count == 0)
-        return NULL;
-    struct ingress_record **found =
-        bsearch(key, table->records, table->records_count, sizeof(table->records[0]), compare_key);
-    return found != NULL ? *found : NULL;
+    const size_t at = ingress_table_index(table, key);
+    return at < table->records_count && string_equal(table->records[at]->key, key)
+               ? table->records[at]
+               : NULL;
 }
 
 /* ---- Following the store */
+
+static struct ingress_record *read_record(const struct store_object *object, size_t *steps)
+{
+    *steps -= min_u64(1 + object->body.size_bytes / STEP_BYTES, *steps);
+    return ingress_record_new(object);
+}
+
+static bool is_record_of(const struct ingress_record *record, const struct store_object *object)
+{
+    return string_equal(record->key, object->key) && record->version_hlc == object->version.hlc &&
+           record->version_node == object->version.node;
+}
 
 /* Walks the store and the old records side by side; both are in key order. */
 struct merge {
@@ -213,8 +228,7 @@ static void merge_object(struct merge *merge, const struct store_object *object)
     while (merge->next < merge->old->records_count && record == NULL &&
            strcmp(merge->old->records[merge->next]->key, object->key) <= 0) {
         record = merge->old->records[merge->next++];
-        if (!string_equal(record->key, object->key) || record->version_hlc != object->version.hlc ||
-            record->version_node != object->version.node) {
+        if (!is_record_of(record, object)) {
             ingress_record_free(record);
             record = NULL;
         }
@@ -223,11 +237,8 @@ static void merge_object(struct merge *merge, const struct store_object *object)
         merge->is_complete = false;
         return;
     }
-    if (record == NULL) {
-        size_t cost = 1 + object->body.size_bytes / STEP_BYTES;
-        merge->steps -= cost < merge->steps ? cost : merge->steps;
-        record = ingress_record_new(object);
-    }
+    if (record == NULL)
+        record = read_record(object, &merge->steps);
     MEM_GROW(merge->records, merge->count, merge->capacity);
     merge->records[merge->count++] = record;
 }
@@ -258,6 +269,7 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
     mem_free(table->records);
     table->records = merge.records;
     table->records_count = merge.count;
+    table->records_capacity = merge.capacity;
     *steps = merge.steps;
     if (!merge.is_complete)
         return false;
@@ -268,4 +280,31 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
             record->is_served = is_served(store, record->class_name);
     }
     return true;
+}
+
+void ingress_table_mark(struct ingress_table *table, const char *key)
+{
+    table->is_settled &= key != NULL && table->changed_count < INGRESS_CHANGES_MAX;
+    if (key != NULL && table->is_settled)
+        table->changed[table->changed_count++] = mem_strdup(key);
+    while (!table->is_settled && table->changed_count > 0)
+        mem_free(table->changed[--table->changed_count]);
+}
+
+struct ingress_record *ingress_table_replace(struct ingress_table *table, const struct store *store,
+                                             const char *key, size_t *steps)
+{
+    const struct store_object *object = store_object(store, key);
+    struct ingress_record *before = ingress_table_find(table, key);
+    const size_t at = ingress_table_index(table, key);
+    if (before != NULL && object != NULL && is_record_of(before, object))
+        return before;
+    if (before != NULL)
+        SORTED_REMOVE(table->records, at);
+    if (object != NULL) {
+        struct ingress_record *record = read_record(object, steps);
+        record->is_served = record->is_valid && is_served(store, record->class_name);
+        SORTED_INSERT(table->records, at, record);
+    }
+    return before;
 }

@@ -9,6 +9,9 @@
 #include "src/core/service/gateway_record.h"
 #include "store/objects.h"
 
+/* With more changed Ingresses than this, or more hosts in one, the whole table is settled again. */
+#define INGRESS_CHANGES_MAX 16
+
 struct ingress_usage {
     size_t routes_count, certificates_count, size_bytes;
 };
@@ -28,6 +31,7 @@ struct ingress_record {
 
     /* Set by `ingress_table_settle`. */
     bool is_served, is_admitted;
+    struct ingress_usage wanted; /* By it and the older ones of its namespace, admitted or not. */
     uint64_t problems_hash, revision;
 };
 
@@ -37,24 +41,25 @@ struct host_owner {
     const char *namespace_name;
     wall_ms_t since_wall_ms;
     bool is_guest;     /* A route makes it that names a Gateway of another namespace. */
-    bool spans_labels; /* As a wildcard, it matches several labels, as in the Gateway API. */
+    bool spans_labels; /* For a winner: its namespace has the wildcard through the Gateway API. */
     const struct ingress_record *record;
 };
 
-/* Invariant: `records` is sorted by key. `owners` is sorted by host, has each host once, and is
- * empty while records are being read. */
+/* Invariant: `records` is sorted by key. `owners` has all claims, by host with the winner first,
+ * and is empty while records are being read. */
 struct ingress_table {
     struct ingress_record **records;
-    size_t records_count;
+    size_t records_count, records_capacity;
+    bool is_settled; /* Only the Ingresses in `changed` differ from the store. */
+    char *changed[INGRESS_CHANGES_MAX];
+    size_t changed_count;
     struct host_owner *owners;
     size_t owners_count, owners_capacity;
     size_t gateway_records_count;
     wall_ms_t class_wall_ms; /* Of the oldest GatewayClass that names Shoal, or UINT64_MAX. */
     struct grant *grants;    /* Sorted. */
     size_t grants_count, grants_capacity;
-    uint16_t ports[2]; /* For HTTP and HTTPS on this node; 0 for none. */
-    /* The highest usage of any namespace, counting Ingresses that were not admitted. */
-    struct ingress_usage largest;
+    uint16_t ports[2];       /* For HTTP and HTTPS on this node; 0 for none. */
     uint64_t addresses_hash; /* Of the Gateways that have stored a floating address. */
     uint64_t revision;
 };
@@ -75,14 +80,38 @@ bool ingress_record_has_host(const struct ingress_record *record, const char *ho
 /* Decodes changed objects and subtracts the work from the budget `*steps`. Returns true once all
  * are decoded. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
+/* Notes the change of one Ingress, or with NULL, of anything else that the table depends on. */
+void ingress_table_mark(struct ingress_table *table, const char *key);
+/* Returns the index of the first record whose key is not less. */
+size_t ingress_table_index(const struct ingress_table *table, const char *key);
+/* Reads one Ingress again and charges `*steps`. Returns its previous record or NULL. The caller
+ * frees that, unless it is still in the table. */
+struct ingress_record *ingress_table_replace(struct ingress_table *table, const struct store *store,
+                                             const char *key, size_t *steps);
 struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);
 void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim);
 
-/* ---- ingress_owners.c */
+/* ---- ingress_claims.c */
 /* Adds the claims of the Ingresses, and decides host ownership and admission. Call it once after
  * each refresh. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
+/* The same after `ingress_table_replace`. One of the records may be NULL. Returns false if other
+ * records are affected, and the whole table must be refreshed. */
+bool ingress_table_settle_one(struct ingress_table *table, const struct ingress_record *before,
+                              struct ingress_record *after);
+
+/* ---- ingress_owners.c */
+int ingress_compare_ages(const struct ingress_record *a, const struct ingress_record *b);
+/* Returns the index of the host's first claim, or its insertion point. */
+size_t ingress_table_host_index(const struct ingress_table *table, const char *host);
+/* Decides admission in one namespace, or with NULL, in all. Returns true if it has changed for a
+ * record. */
+bool ingress_table_admit(struct ingress_table *table, const char *namespace_name);
+/* Returns the highest usage of any namespace, counting Ingresses that were not admitted. O(n). */
+struct ingress_usage ingress_table_largest(const struct ingress_table *table);
+/* Gives the record a new revision if its problems have changed. */
+void ingress_table_review(struct ingress_table *table, struct ingress_record *record);
 /* Returns true if a claim of this age, which is not a guest's, loses the very same host. */
 bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
                                wall_ms_t since_wall_ms);

@@ -24,7 +24,7 @@ uint64_t services_node_ports_of(const struct model_service *spec)
 
 void services_measure_limits(const struct services *services, struct limits *limits)
 {
-    const struct ingress_usage *ingresses = &services->ingresses.largest;
+    const struct ingress_usage ingresses = ingress_table_largest(&services->ingresses);
     uint64_t ports = 0, ports_all = 0, ports_largest = 0, demand = 0, demand_largest = 0;
     uint64_t addresses_count = 0;
     for (size_t i = 0; i < services->entries_count; i++) {
@@ -46,9 +46,9 @@ void services_measure_limits(const struct services *services, struct limits *lim
     limits->of[LIMIT_NAMESPACE_ENDPOINTS] =
         (struct limit_usage){demand_largest, SERVICES_NAMESPACE_BUDGET};
     limits->of[LIMIT_NAMESPACE_ROUTES] =
-        (struct limit_usage){ingresses->routes_count, INGRESS_ROUTES_MAX};
+        (struct limit_usage){ingresses.routes_count, INGRESS_ROUTES_MAX};
     limits->of[LIMIT_NAMESPACE_CERTIFICATES] =
-        (struct limit_usage){ingresses->certificates_count, INGRESS_CERTIFICATES_MAX};
+        (struct limit_usage){ingresses.certificates_count, INGRESS_CERTIFICATES_MAX};
     limits->of[LIMIT_NAMESPACE_INGRESS_BYTES] =
-        (struct limit_usage){ingresses->size_bytes, INGRESS_BYTES_MAX};
+        (struct limit_usage){ingresses.size_bytes, INGRESS_BYTES_MAX};
 }

@@ -24,7 +24,8 @@ enum input {
     INPUT_SERVICE,
     INPUT_MANUAL_ENDPOINTS,
     INPUT_POLICY,
-    INPUT_ROUTES,
+    INPUT_INGRESS,
+    INPUT_INGRESS_CLASS,
     INPUT_POOL,
     INPUT_NAMESPACE_LABELS,
     INPUT_CERTIFICATE,
@@ -35,8 +36,8 @@ static const enum input inputs[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_ENDPOINTS] = INPUT_MANUAL_ENDPOINTS,
     [MODEL_KIND_ENDPOINTSLICE] = INPUT_MANUAL_ENDPOINTS,
     [MODEL_KIND_NETWORKPOLICY] = INPUT_POLICY,
-    [MODEL_KIND_INGRESS] = INPUT_ROUTES,
-    [MODEL_KIND_INGRESSCLASS] = INPUT_ROUTES,
+    [MODEL_KIND_INGRESS] = INPUT_INGRESS,
+    [MODEL_KIND_INGRESSCLASS] = INPUT_INGRESS_CLASS,
     [MODEL_KIND_ADDRESSPOOL] = INPUT_POOL,
     [MODEL_KIND_NAMESPACE] = INPUT_NAMESPACE_LABELS,
     [MODEL_KIND_SECRET] = INPUT_CERTIFICATE,
@@ -84,9 +85,12 @@ void services_object_changed(struct services *services, const char *key)
     const struct model_kind_info *info = model_key_kind(key);
     enum input input = info != NULL ? inputs[info->kind] : INPUT_NONE;
     const bool has_gateways = services->ingresses.gateway_records_count > 0;
-    services->ingresses_stale |= input == INPUT_ROUTES ||
-                                 model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT ||
-                                 (input == INPUT_NAMESPACE_LABELS && has_gateways);
+    if (input == INPUT_INGRESS || input == INPUT_INGRESS_CLASS ||
+        model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT ||
+        (input == INPUT_NAMESPACE_LABELS && has_gateways)) {
+        services->ingresses_stale = true;
+        ingress_table_mark(&services->ingresses, input == INPUT_INGRESS ? key : NULL);
+    }
     services->references_stale |=
         (input == INPUT_SERVICE || input == INPUT_CERTIFICATE) && has_gateways;
     services->pools_stale |= input == INPUT_POOL;
@@ -108,11 +112,8 @@ static void mark_workload(struct services *services, const uint8_t uid[static 16
     BISECT(at, services->dirty_count, memcmp(services->dirty[at].uid, uid, 16) < 0);
     if (at < services->dirty_count && memcmp(services->dirty[at].uid, uid, 16) == 0)
         return;
-    MEM_GROW(services->dirty, services->dirty_count, services->dirty_capacity);
-    memmove(&services->dirty[at + 1], &services->dirty[at],
-            (services->dirty_count - at) * sizeof(services->dirty[0]));
+    SORTED_INSERT(services->dirty, at, (struct dirty_workload){{0}});
     memcpy(services->dirty[at].uid, uid, 16);
-    services->dirty_count++;
 }
 
 static void mark_within(struct services *services, const uint8_t workload_uid[static 16],
@@ -236,23 +237,25 @@ static void read_service(struct services *services, const struct model_key *key,
     struct error ignored = ERROR_INIT;
     bool found;
     size_t place = services_index_of(services, key->namespace_name, key->name, &found);
-    if (object != NULL) {
-        uint64_t hash = hash64(object->body.data, object->body.size_bytes,
-                               hash64(object->uid, sizeof(object->uid), object->created_wall_ms));
-        if (found && services->entries[place]->body_hash == hash)
-            return;
-        services->work_bytes += object->body.size_bytes;
-        if (model_service_decode(object->body, &spec, &ignored) == 0) {
-            struct entry *entry =
-                services_put(services, &spec, object->uid, object->created_wall_ms);
-            entry->body_hash = hash;
-            json_decref(entry->requests);
-            entry->requests = services_read_requests(object->body);
-            return;
-        }
-    }
+    const uint64_t hash =
+        object == NULL ? 0
+                       : hash64(object->body.data, object->body.size_bytes,
+                                hash64(object->uid, sizeof(object->uid), object->created_wall_ms));
+    if (found && object != NULL && services->entries[place]->body_hash == hash)
+        return;
     if (found)
-        services_remove(services, place);
+        services_release_addresses(services, services->entries[place]);
+    services->work_bytes += object != NULL ? object->body.size_bytes : 0;
+    if (object == NULL || model_service_decode(object->body, &spec, &ignored) < 0) {
+        if (found)
+            services_remove(services, place);
+        return;
+    }
+    struct entry *entry = services_put(services, &spec, object->uid, object->created_wall_ms);
+    entry->body_hash = hash;
+    json_decref(entry->requests);
+    entry->requests = services_read_requests(object->body);
+    services_request_addresses(services, entry);
 }
 
 /* Returns the policy's body. A quarantined policy gets an undecodable body, which isolates its
@@ -334,17 +337,17 @@ static size_t count_step(struct services *services, size_t steps_max)
     return steps < steps_max ? steps_max - steps : 0;
 }
 
-/* Distributes each namespace's budget in name order, so that all nodes agree. Recomputes the
- * Services that are stale or have gained or lost their share. */
+/* Distributes the budget of one stale namespace in name order, so that all nodes agree. Recomputes
+ * the Services that are stale or have gained or lost their share. */
 static size_t read_stale(struct services *services, const struct services_source *source,
                          size_t steps_max)
 {
-    size_t allowance = 0;
-    for (size_t i = 0; i < services->entries_count; i++) {
+    char *namespace_name = services->stale[services->stale_count - 1];
+    size_t allowance = SERVICES_NAMESPACE_BUDGET;
+    bool found;
+    const size_t end = services_index_of(services, namespace_name, "\x7f", &found);
+    for (size_t i = services_index_of(services, namespace_name, "", &found); i < end; i++) {
         struct entry *entry = services->entries[i];
-        if (i == 0 ||
-            !string_equal(entry->namespace_name, services->entries[i - 1]->namespace_name))
-            allowance = SERVICES_NAMESPACE_BUDGET;
         if (entry->value.over_budget != (entry->demand > allowance))
             services_mark_entry(services, entry);
         if (entry->stale) {
@@ -352,12 +355,13 @@ static size_t read_stale(struct services *services, const struct services_source
                 return 0;
             read_endpoints(services, source, entry, allowance);
             entry->stale = false;
-            services->stale_count--;
             steps_max = count_step(services, steps_max);
         }
         size_t cost = entry->value.over_budget ? entry->reading_cost : entry->demand;
         allowance -= cost < allowance ? cost : allowance;
     }
+    mem_free(namespace_name);
+    services->stale_count--;
     return steps_max;
 }
 
@@ -372,7 +376,7 @@ bool services_refresh(struct services *services, const struct services_source *s
         steps_max = services_read_ingresses(services, source->store, steps_max);
     while (steps_max > 0 && step(services, source))
         steps_max = count_step(services, steps_max);
-    if (steps_max > 0 && (services->stale_count > 0 || services->addresses_stale))
+    while (steps_max > 0 && services->stale_count > 0)
         steps_max = read_stale(services, source, steps_max);
     if (steps_max > 0 && services->addresses_stale)
         services_settle_addresses(services);

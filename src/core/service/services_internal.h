@@ -86,6 +86,17 @@ struct policy {
     struct model_network_policy spec;
 };
 
+/* A cluster IP or host port, and the Service that has it. */
+struct held_value {
+    uint64_t key; /* The address, or `services_port_key`. */
+    const struct service *service;
+};
+
+static inline uint64_t services_port_key(enum model_protocol protocol, uint32_t port)
+{
+    return ((uint64_t)protocol + 1) << 32 | port;
+}
+
 struct dirty_workload {
     uint8_t uid[16];
 };
@@ -98,6 +109,9 @@ struct services {
     size_t entries_count, entries_capacity;
     struct entry *oldest, *newest;
     size_t removed_count;
+    struct held_value *held; /* Sorted. */
+    size_t held_count, held_capacity;
+    bool has_address_conflict, has_port_conflict; /* Some request was denied. */
     /* The latest revision, and the revision up to which removed Services are no longer
      * remembered. */
     uint64_t revision, forgotten_revision;
@@ -125,8 +139,9 @@ struct services {
     struct dirty_workload *dirty;
     size_t dirty_count, dirty_capacity;
     uint64_t dirty_delay_ms; /* How long the most urgent workload in `dirty` may wait. */
-    size_t stale_count;      /* The number of stale entries. */
-    bool addresses_stale;    /* Addresses and ports must be reassigned. */
+    char **stale;            /* The namespaces with stale or removed entries, sorted. */
+    size_t stale_count, stale_capacity;
+    bool addresses_stale; /* Addresses and ports must be reassigned. */
     bool ingresses_stale, pools_stale;
     bool references_stale; /* `gateways_resolve` must run. */
     struct ingress_table ingresses;
@@ -141,6 +156,9 @@ void services_free_workload(struct workload *workload);
 /* Returns the Service's index or insertion point. */
 size_t services_index_of(const struct services *services, const char *namespace_name,
                          const char *name, bool *ret_found);
+/* Returns the Service that has the key of a `struct held_value`, or NULL. */
+const struct service *services_holder(const struct services *services, uint64_t key,
+                                      size_t *ret_place);
 void services_touch(struct services *services, struct entry *entry);
 void services_remove(struct services *services, size_t index);
 void services_mark_entry(struct services *services, struct entry *entry);
@@ -151,6 +169,10 @@ struct entry *services_put(struct services *services, struct model_service *spec
 /* ---- address_conflicts.c */
 /* Assigns addresses and ports. If two Services request the same one, the older gets it. */
 void services_settle_addresses(struct services *services);
+/* Call these before a Service is replaced or removed, and after it is added or replaced. They set
+ * `addresses_stale` if that can affect another Service. */
+void services_release_addresses(struct services *services, struct entry *entry);
+void services_request_addresses(struct services *services, struct entry *entry);
 /* Returns true if the agents use this host port. */
 bool services_agents_use_port(const struct services *services, enum model_protocol protocol,
                               uint32_t port);

@@ -59,6 +59,8 @@ void services_free(struct services *services)
         services_free_manual(&services->manual[i]);
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
+    for (size_t i = 0; i < services->stale_count; i++)
+        mem_free(services->stale[i]);
     services_free_policies(services);
     policy_tenants_free(services);
     services_free_pools(services);
@@ -68,6 +70,8 @@ void services_free(struct services *services)
     mem_free(services->namespaces);
     mem_free(services->manual);
     mem_free(services->keys);
+    mem_free(services->stale);
+    mem_free(services->held);
     mem_free(services->dirty);
     mem_free(services);
 }
@@ -112,25 +116,25 @@ void services_each(const struct services *services, const char *namespace_name, 
     }
 }
 
+const struct service *services_holder(const struct services *services, uint64_t key,
+                                      size_t *ret_place)
+{
+    size_t at;
+    BISECT(at, services->held_count, services->held[at].key < key);
+    *ret_place = at;
+    return at < services->held_count && services->held[at].key == key ? services->held[at].service
+                                                                      : NULL;
+}
+
 const struct service *services_at(const struct services *services, uint32_t cluster_ip)
 {
-    for (size_t i = 0; i < services->entries_count; i++)
-        if (services->entries[i]->value.cluster_ip == cluster_ip)
-            return &services->entries[i]->value;
-    return NULL;
+    return services_holder(services, cluster_ip, &(size_t){0});
 }
 
 const struct service *services_at_port(const struct services *services,
                                        enum model_protocol protocol, uint16_t port)
 {
-    for (size_t i = 0; i < services->entries_count; i++) {
-        const struct service *service = &services->entries[i]->value;
-        for (size_t j = 0; j < service->spec->ports_count; j++)
-            if (service->spec->ports[j].protocol == protocol &&
-                (service->node_ports[j] == port || service->balancer_ports[j] == port))
-                return service;
-    }
-    return NULL;
+    return services_holder(services, services_port_key(protocol, port), &(size_t){0});
 }
 
 /* ---- Change tracking */
@@ -188,7 +192,10 @@ bool services_each_changed(const struct services *services, uint64_t revision, s
 
 void services_mark_entry(struct services *services, struct entry *entry)
 {
-    services->stale_count += !entry->stale;
+    size_t at;
+    BISECT(at, services->stale_count, strcmp(services->stale[at], entry->namespace_name) < 0);
+    if (at == services->stale_count || !string_equal(services->stale[at], entry->namespace_name))
+        SORTED_INSERT(services->stale, at, mem_strdup(entry->namespace_name));
     entry->stale = true;
 }
 
@@ -210,14 +217,12 @@ void services_remove(struct services *services, size_t index)
 {
     struct entry *entry = services->entries[index];
     SORTED_REMOVE(services->entries, index);
-    services->stale_count -= entry->stale;
-    entry->stale = false;
+    services_mark_entry(services, entry); /* Its budget is free for the rest of its namespace. */
     model_service_fini(&entry->spec);
     arena_fini(&entry->endpoints);
     mem_free(entry->ports);
     entry->ports = NULL;
     entry->value = (struct service){.namespace_name = entry->namespace_name, .name = entry->name};
-    services->addresses_stale = true;
     services_touch(services, entry);
     if (++services->removed_count > SERVICES_REMOVED_MAX)
         forget_removed(services);
@@ -253,7 +258,6 @@ struct entry *services_put(struct services *services, struct model_service *spec
                                     .node_ports = entry->ports,
                                     .balancer_ports = entry->ports + spec->ports_count};
     memcpy(entry->value.uid, uid, sizeof(entry->value.uid));
-    services->addresses_stale = true;
     services_touch(services, entry);
     services_mark_entry(services, entry);
     return entry;
@@ -261,14 +265,14 @@ struct entry *services_put(struct services *services, struct model_service *spec
 
 void services_validate(const struct services *services)
 {
-    size_t stale_count = 0, listed_count = 0, removed_count = 0;
+    size_t listed_count = 0, removed_count = 0;
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         bool found;
         ASSERT(services_index_of(services, entry->namespace_name, entry->name, &found) == i &&
                found);
         ASSERT(entry->value.spec == &entry->spec);
-        stale_count += entry->stale;
+        ASSERT(!entry->stale || services->stale_count > 0);
         if (!services->addresses_stale && entry->value.cluster_ip != 0)
             ASSERT(services_at(services, entry->value.cluster_ip) == &entry->value);
     }
@@ -277,7 +281,7 @@ void services_validate(const struct services *services)
         listed_count++;
         removed_count += entry->value.spec == NULL;
     }
-    ASSERT(stale_count == services->stale_count && removed_count == services->removed_count);
+    ASSERT(removed_count == services->removed_count);
     ASSERT(listed_count == services->entries_count + removed_count);
     for (size_t i = 1; i < services->workloads_count; i++)
         ASSERT(memcmp(services->workloads[i - 1]->uid, services->workloads[i]->uid, 16) < 0);
