@@ -410,7 +410,7 @@ static void settle_proxy(json_t *current)
     }
     json_decref(node.served);
     node.served = current;
-    bool changed = proxy->routes_stale;
+    bool changed = proxy->changed_sets != NULL || proxy->are_all_routes_stale;
     http_commit(proxy);
     stage_counts[STAGE_ROUTE] += changed ? proxy->routes_count : 0;
 }

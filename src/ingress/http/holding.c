@@ -60,7 +60,7 @@ bool http_set_on_demand(void *context, struct bytes key, struct bytes value)
         RB_INSERT(on_demand_keys, &http->holding.keys, entry);
     else
         key_free(entry);
-    http->routes_stale = true;
+    http->are_all_routes_stale = true;
     return true;
 }
 

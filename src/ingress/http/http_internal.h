@@ -216,8 +216,9 @@ struct http {
     struct targets targets;
     /* The first `found_count` are the sorted ordinary routes; the rest are canaries. */
     struct route *routes;
-    size_t routes_count, found_count;
-    bool routes_stale;
+    size_t routes_count, routes_capacity, found_count;
+    struct route_set *changed_sets; /* Added or removed since `http_commit`. */
+    bool are_all_routes_stale;
     struct buf dropped; /* The final INGRESS_COUNTS frames of removed targets. */
     /* Proxies whose X-Forwarded-* fields are trusted, and load balancers that send a PROXY header.
      */

@@ -18,6 +18,8 @@ struct route_set {
     struct access_policy access;
     uint8_t *value;
     size_t value_bytes;
+    struct route_set *next_changed;
+    bool is_changed, is_removed;
     char key[];
 };
 
@@ -301,8 +303,7 @@ static void protect_route(struct http *http, struct route *route,
     http->has_access_rules = true;
 }
 
-static void take_set(struct http *http, struct route_set *set, struct route **routes, size_t *count,
-                     size_t *capacity)
+static void take_set(struct http *http, struct route_set *set)
 {
     struct ingress_reader reader = {set->value, set->value + set->value_bytes, false};
     uint64_t order = ingress_take_number(&reader, 8);
@@ -321,14 +322,24 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     const struct access_policy *access = take_access(http, set, &reader);
     while (ingress_has_more(&reader)) {
         struct route route = take_route(
-            http, set->key, (struct route){.order = order, .owner = owner}, &options, &reader);
+            http, set->key, (struct route){.order = order, .owner = owner, .source = set->key},
+            &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
         route.is_guest = !string_equal(route.owner, owner);
         if (access != NULL || is_closed_route(&route))
             protect_route(http, &route, access);
-        MEM_GROW(*routes, *count, *capacity);
-        (*routes)[(*count)++] = route;
+        MEM_GROW(http->routes, http->routes_count, http->routes_capacity);
+        http->routes[http->routes_count++] = route;
     }
+}
+
+static void note_change(struct http *http, struct route_set *set)
+{
+    if (set->is_changed)
+        return;
+    set->is_changed = true;
+    set->next_changed = http->changed_sets;
+    http->changed_sets = set;
 }
 
 /* The routes stay stale until `http_commit`, which runs before the next lookup. */
@@ -340,10 +351,9 @@ bool http_set_routes(void *context, struct bytes key, struct bytes value)
     struct route_set *old = RB_FIND(route_sets, http->sets, set);
     if (old != NULL) {
         RB_REMOVE(route_sets, http->sets, old);
-        mem_free(old->value);
-        mem_free(old);
+        old->is_removed = true;
+        note_change(http, old);
     }
-    http->routes_stale = true;
     if (value.size_bytes == 0) {
         mem_free(set);
         return true;
@@ -351,27 +361,61 @@ bool http_set_routes(void *context, struct bytes key, struct bytes value)
     set->value = mem_dup(value.data, value.size_bytes);
     set->value_bytes = value.size_bytes;
     RB_INSERT(route_sets, http->sets, set);
+    note_change(http, set);
     return true;
+}
+
+/* Removes the routes of the changed sets, and returns their targets. */
+static struct target **remove_changed_routes(struct http *http, size_t *ret_count)
+{
+    struct target **targets = NULL;
+    size_t kept = 0, capacity = 0;
+    *ret_count = 0;
+    http->has_access_rules = false;
+    for (size_t i = 0; i < http->routes_count; i++) {
+        const struct route *route = &http->routes[i];
+        const struct route_set *set =
+            (const void *)(route->source - offsetof(struct route_set, key));
+        if (set->is_changed) {
+            MEM_GROW(targets, *ret_count, capacity);
+            targets[(*ret_count)++] = route->target;
+            continue;
+        }
+        http->has_access_rules |= route->folded_path != NULL;
+        if (kept++ != i)
+            http->routes[kept - 1] = *route;
+    }
+    http->routes_count = kept;
+    return targets;
 }
 
 void http_commit(struct http *http)
 {
-    struct route *old = http->routes;
-    size_t old_count = http->routes_count, capacity = 0;
     struct route_set *set;
+    size_t old_count;
     certificates_reindex(http->certificates);
     holding_retry(http);
     tickets_review(http);
-    if (!http->routes_stale)
+    if (http->are_all_routes_stale)
+        RB_FOREACH (set, route_sets, http->sets)
+            note_change(http, set);
+    http->are_all_routes_stale = false;
+    if (http->changed_sets == NULL)
         return;
-    http->routes_stale = false;
-    http->has_access_rules = false;
-    http->routes = NULL;
-    http->routes_count = 0;
-    RB_FOREACH (set, route_sets, http->sets)
-        take_set(http, set, &http->routes, &http->routes_count, &capacity);
-    http->found_count = routes_sort(http->routes, http->routes_count);
-    for (size_t i = 0; i < old_count; i++)
-        target_release(http, old[i].target);
-    mem_free(old);
+    MEM_AUTO struct target **old = remove_changed_routes(http, &old_count);
+    const size_t sorted_count = http->routes_count;
+    while ((set = http->changed_sets) != NULL) {
+        http->changed_sets = set->next_changed;
+        set->is_changed = false;
+        if (set->is_removed) {
+            mem_free(set->value);
+            mem_free(set);
+        } else {
+            take_set(http, set);
+        }
+    }
+    http->found_count = routes_sort(http->routes, sorted_count, http->routes_count);
+    for (size_t i = 0; i < old_count;
+         i++) /* Last, so that a route that stays keeps its counters. */
+        target_release(http, old[i]);
 }

@@ -6,6 +6,7 @@
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/integer.h"
+#include "base/memory.h"
 #include "base/percent.h"
 #include "base/text.h"
 
@@ -51,23 +52,38 @@ static int compare(const void *left, const void *right)
     int order = compare_places(a, b);
     if (order == 0)
         order = compare_u64(a->order, b->order);
+    if (order == 0 && a->source != NULL && b->source != NULL)
+        order = strcmp(a->source, b->source);
     return order != 0 ? order : compare_u64(a->position, b->position);
 }
 
-size_t routes_sort(struct route *routes, size_t count)
+static void merge_added(struct route *routes, size_t sorted_count, size_t added_count)
 {
-    size_t found_count = count, route = 0;
-    for (size_t i = 0; i < count; i++) {
-        routes[i].position = i;
-        routes[i].conditions.rank = route_conditions_rank(&routes[i].conditions);
+    MEM_AUTO struct route *added = mem_dup(routes + sorted_count, added_count * sizeof(*added));
+    for (size_t i = 0; i < added_count; i++) {
+        added[i].position = i;
+        added[i].conditions.rank = route_conditions_rank(&added[i].conditions);
     }
-    if (count > 0)
-        qsort(routes, count, sizeof(routes[0]), compare);
+    qsort(added, added_count, sizeof(added[0]), compare);
+    for (size_t at; added_count > 0; sorted_count = at) {
+        BISECT(at, sorted_count, compare(&routes[at], &added[added_count - 1]) < 0);
+        memmove(&routes[at + added_count], &routes[at], (sorted_count - at) * sizeof(routes[0]));
+        added_count--;
+        routes[at + added_count] = added[added_count];
+    }
+}
+
+size_t routes_sort(struct route *routes, size_t sorted_count, size_t count)
+{
+    size_t found_count = count, route;
+    for (size_t i = 0; i < sorted_count; i++)
+        routes[i].canary = NULL;
+    if (count > sorted_count)
+        merge_added(routes, sorted_count, count - sorted_count);
     while (found_count > 0 && routes[found_count - 1].rules != NULL)
         found_count--;
     for (size_t i = found_count; i < count; i++) {
-        while (route < found_count && compare_places(&routes[route], &routes[i]) < 0)
-            route++;
+        BISECT(route, found_count, compare_places(&routes[route], &routes[i]) < 0);
         if (route < found_count && compare_places(&routes[route], &routes[i]) == 0 &&
             routes[route].canary == NULL && string_equal(routes[route].owner, routes[i].owner))
             routes[route].canary = &routes[i];

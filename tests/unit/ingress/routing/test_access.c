@@ -164,7 +164,7 @@ START_TEST(no_spelling_evades_the_rules_of_a_path)
     struct buf space = BUF_INIT;
     for (int i = 0; i < (int)ARRAY_LENGTH(routes); i++)
         routes[i].host = routes[i].owner = "";
-    size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    size_t count = routes_sort(routes, 0, (int)ARRAY_LENGTH(routes));
     const struct bytes host = bytes_of_string("a.example");
     const struct bytes target = routes_normalize(bytes_of_string(targets[_i].target), &space);
     const struct route *matched = routes_find(routes, count, host, target, NULL);

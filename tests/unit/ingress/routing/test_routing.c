@@ -61,7 +61,7 @@ START_TEST(finds_routes)
         /* A canary without a main route. */
         {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, .canary = NULL},
     };
-    size_t count = routes_sort(routes, ARRAY_LENGTH(routes));
+    size_t count = routes_sort(routes, 0, ARRAY_LENGTH(routes));
     const struct route *route =
         routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target), NULL);
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, wanted[_i].order);
@@ -117,8 +117,8 @@ START_TEST(conditions_have_the_precedence_of_the_gateway_api)
     TEXT_FORMAT(text, "%s\r\nHost: %s\r\n\r\n", conditional[_i].request, conditional[_i].host);
     ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     const struct route *route =
-        routes_find(routes, routes_sort(routes, (int)ARRAY_LENGTH(routes)), head.host, head.target,
-                    &(struct route_request){&head, conditional[_i].secure, 0});
+        routes_find(routes, routes_sort(routes, 0, (int)ARRAY_LENGTH(routes)), head.host,
+                    head.target, &(struct route_request){&head, conditional[_i].secure, 0});
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, conditional[_i].order);
 }
 END_TEST
@@ -136,7 +136,7 @@ START_TEST(a_guest_gets_only_the_host_that_is_shared)
         {"*.a.io", "/", false, 4, NULL, "me", .is_guest = true},
         {"", "/", false, 5, NULL, "me", .is_guest = true},
     };
-    const size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    const size_t count = routes_sort(routes, 0, (int)ARRAY_LENGTH(routes));
     for (int i = 0; i < (int)ARRAY_LENGTH(requests); i++) {
         const struct route *route =
             routes_find(routes, count, bytes_of(requests[i].host), bytes_of("/"), NULL);
@@ -161,7 +161,7 @@ START_TEST(an_address_with_routes_has_no_others)
     struct route routes[] = {{"", "/", false, 9, NULL, "me", .ip = 9},
                              {"a.io", "/", false, 0, NULL, "me", .ip = 0},
                              {"a.io", "/", false, 5, NULL, "me", .ip = 5}};
-    const size_t sorted_count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    const size_t sorted_count = routes_sort(routes, 0, (int)ARRAY_LENGTH(routes));
     for (uint32_t ip = 0; ip <= 10; ip++) {
         size_t count = sorted_count;
         const struct route *own = routes_at(routes, &count, ip);
@@ -190,7 +190,7 @@ START_TEST(routes_share_requests_by_weight)
                              {"", "/", .owner = "me", .weight = 1},
                              {"", "/", .owner = "me", .weight = 6},
                              {"", "/", .owner = "me", .weight = 1, .weight_total = 1}};
-    const size_t count = routes_sort(routes, (int)ARRAY_LENGTH(routes));
+    const size_t count = routes_sort(routes, 0, (int)ARRAY_LENGTH(routes));
     size_t drawn[(int)ARRAY_LENGTH(routes)] = {0};
     for (uint64_t draw = 0; draw < 100; draw++)
         drawn[routes_draw(routes, count, routes, draw)->position]++;
@@ -238,7 +238,7 @@ START_TEST(attaches_canaries_to_routes)
         {"c.example", "/", false, 9, NULL, "me", NULL, .canary = NULL},
     };
     static const uint64_t orders[] = {6, 5, 7, 9}, canaries[] = {0, 2, 0, 8};
-    ck_assert_uint_eq(routes_sort(routes, (int)ARRAY_LENGTH(routes)), (int)ARRAY_LENGTH(orders));
+    ck_assert_uint_eq(routes_sort(routes, 0, (int)ARRAY_LENGTH(routes)), (int)ARRAY_LENGTH(orders));
     for (size_t i = 0; i < (int)ARRAY_LENGTH(orders); i++) {
         const struct route *canary = routes[i].canary;
         ck_assert_uint_eq(routes[i].order, orders[i]);

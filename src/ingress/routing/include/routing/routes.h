@@ -36,12 +36,16 @@ struct route {
     /* Consecutive routes that differ only in their target share the requests by weight. Only the
      * first has the total, which is otherwise 0. */
     uint32_t weight, weight_total;
-    size_t position; /* The index before `routes_sort`, which breaks the remaining ties. */
+    /* These break the remaining ties. `source` names the Ingress and may be NULL. `position` is the
+     * index before the route was first sorted. */
+    const char *source;
+    size_t position;
 };
 
 /* Sorts the routes for `routes_find`, and links each to its canary with the lowest order. Returns
- * the number of ordinary routes; the canaries follow them. */
-size_t routes_sort(struct route *routes, size_t count);
+ * the number of ordinary routes; the canaries follow them. The first `sorted_count` routes must
+ * be in order from an earlier call, and share no `source` with the others. */
+size_t routes_sort(struct route *routes, size_t sorted_count, size_t count);
 /* Returns the routes for the clients that connect to `ip`, and sets `count` from the result of
  * `routes_sort` to their number. The lookups below take these. O(log routes). */
 const struct route *routes_at(const struct route *routes, size_t *count, uint32_t ip);
