@@ -32,17 +32,6 @@ struct gathering {
     const uint16_t *ports;
 };
 
-uint32_t services_ip_of(const struct wire_assignment *assignment)
-{
-    uint32_t ip = 0;
-    if (assignment->state < WIRE_ASSIGNMENT_STATE_STARTING ||
-        assignment->state > WIRE_ASSIGNMENT_STATE_STOPPING)
-        return 0;
-    for (size_t i = 12; i < 16 && assignment->ip.size_bytes == 16; i++)
-        ip = ip << 8 | assignment->ip.data[i];
-    return ip;
-}
-
 /* Adds to the Service's cost. Returns false once the total exceeds the budget of an entire
  * namespace. */
 static bool charge(struct gathering *gathering, size_t cost)

@@ -27,6 +27,37 @@ static struct model_pairs copy_labels(struct arena *arena, const struct model_pa
 
 /* ---- The pods of one workload */
 
+uint32_t services_ip_of(const struct wire_assignment *assignment)
+{
+    uint32_t ip = 0;
+    if (assignment->state < WIRE_ASSIGNMENT_STATE_STARTING ||
+        assignment->state > WIRE_ASSIGNMENT_STATE_STOPPING)
+        return 0;
+    for (size_t i = 12; i < 16 && assignment->ip.size_bytes == 16; i++)
+        ip = ip << 8 | assignment->ip.data[i];
+    return ip;
+}
+
+bool services_template_covers(const struct pod_template *pod_template,
+                              const struct wire_assignment *assignment)
+{
+    return pod_template->is_of_one_pod
+               ? memcmp(pod_template->pod_uid, assignment->pod_uid,
+                        sizeof(pod_template->pod_uid)) == 0
+               : pod_template->template_hash == (assignment->template_hash ^ assignment->mutation);
+}
+
+struct pod_template *services_template(const struct workload *workload,
+                                       const struct wire_assignment *assignment)
+{
+    struct pod_template *found = NULL;
+    for (size_t i = 0; i < workload->templates_count && (found == NULL || !found->is_of_one_pod);
+         i++)
+        if (services_template_covers(&workload->templates[i], assignment))
+            found = &workload->templates[i];
+    return found;
+}
+
 uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port)
 {
     const struct model_pod_template *pod_template = &group->pod_template->spec;

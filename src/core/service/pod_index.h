@@ -38,6 +38,14 @@ struct pod_namespace {
     size_t workloads_count, workloads_capacity;
 };
 
+/* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
+uint32_t services_ip_of(const struct wire_assignment *assignment);
+bool services_template_covers(const struct pod_template *pod_template,
+                              const struct wire_assignment *assignment);
+/* Returns the template of the pod's own object if it has one, otherwise its workload's. */
+struct pod_template *services_template(const struct workload *workload,
+                                       const struct wire_assignment *assignment);
+
 /* O(pods of the workload) for each of its templates. */
 struct pod_groups pod_groups_read(const struct workload *workload, const struct store *store);
 void pod_groups_fini(struct pod_groups *groups);

@@ -93,26 +93,6 @@ struct workload *services_workload(const struct services *services, const uint8_
                : NULL;
 }
 
-bool services_template_covers(const struct pod_template *pod_template,
-                              const struct wire_assignment *assignment)
-{
-    return pod_template->is_of_one_pod
-               ? memcmp(pod_template->pod_uid, assignment->pod_uid,
-                        sizeof(pod_template->pod_uid)) == 0
-               : pod_template->template_hash == (assignment->template_hash ^ assignment->mutation);
-}
-
-struct pod_template *services_template(const struct workload *workload,
-                                       const struct wire_assignment *assignment)
-{
-    struct pod_template *found = NULL;
-    for (size_t i = 0; i < workload->templates_count && (found == NULL || !found->is_of_one_pod);
-         i++)
-        if (services_template_covers(&workload->templates[i], assignment))
-            found = &workload->templates[i];
-    return found;
-}
-
 bool services_may_route_to(const struct services *services,
                            const struct wire_assignment *assignment)
 {

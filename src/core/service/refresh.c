@@ -268,12 +268,35 @@ static struct bytes policy_body(const struct store *store, const char *key)
     return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 
+static void note_version(struct newest_object *newest, const struct store_object *object)
+{
+    if (object == NULL || object->version.hlc <= newest->hlc)
+        return;
+    newest->hlc = object->version.hlc;
+    memcpy(newest->uid, object->uid, sizeof(newest->uid));
+}
+
+const struct store_object *services_newest_object(struct services *services,
+                                                  const struct store *store, const char *prefix)
+{
+    struct newest_object *newest = &services->newest_objects[model_key_kind(prefix)->kind];
+    const struct store_object *known = store_object_by_uid(store, newest->uid);
+    if (known != NULL && known->version.hlc == newest->hlc && services->keys_count == 0 &&
+        !services->all)
+        return known;
+    *newest = (struct newest_object){.hlc = 0};
+    STORE_OBJECTS_FOREACH (object, store, prefix)
+        note_version(newest, object);
+    return newest->hlc != 0 ? store_object_by_uid(store, newest->uid) : NULL;
+}
+
 static void read_object(struct services *services, const struct store *store, const char *key)
 {
     const struct store_object *object = store_object(store, key);
     struct model_key parsed;
     if (!model_key_parse(key, &parsed))
         return;
+    note_version(&services->newest_objects[parsed.kind], object);
     if (inputs[parsed.kind] == INPUT_POLICY) {
         if (services_read_policy(services, key, policy_body(store, key)))
             policy_tenants_policy_changed(services, parsed.namespace_name);

@@ -131,6 +131,11 @@ struct services {
     size_t pools_count, pools_capacity;
     struct floating_address *floating; /* Sorted. Outdated while `addresses_stale` is set. */
     size_t floating_count, floating_capacity;
+    /* For each kind that is read key by key, the object with the latest version. It may be gone. */
+    struct newest_object {
+        uint8_t uid[16];
+        uint64_t hlc;
+    } newest_objects[MODEL_KINDS_COUNT];
     size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
     /* Changes that the next refresh must process. */
     bool all;
@@ -212,11 +217,6 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
 /* Returns NULL if none of the workload's pods is known. */
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
-bool services_template_covers(const struct pod_template *pod_template,
-                              const struct wire_assignment *assignment);
-/* Returns the template of the pod's own object if it has one, otherwise its workload's. */
-struct pod_template *services_template(const struct workload *workload,
-                                       const struct wire_assignment *assignment);
 /* Reloads the templates of the workload's pods, and marks the Services that select or used to
  * select them. */
 void services_read_workload(struct services *services, const struct services_source *source,
@@ -244,8 +244,6 @@ const struct policy *services_unreadable_policy(const struct policy *policies, s
 const char *services_policy_name(const struct policy *policy);
 
 /* ---- endpoints.c */
-/* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
-uint32_t services_ip_of(const struct wire_assignment *assignment);
 /* Sets the entry's endpoints and costs. An entry that costs more than `allowance` gets no
  * endpoints. */
 void services_read_endpoints(struct services *services, const struct services_source *source,

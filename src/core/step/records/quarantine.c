@@ -300,12 +300,14 @@ void core_enter_newest(const struct core *core, const char *const *prefixes, wal
 {
     const char *key = "";
     uint64_t hlc = 0;
-    for (; *prefixes != NULL; prefixes++)
-        STORE_OBJECTS_FOREACH (object, core->store, *prefixes)
-            if (object->version.hlc > hlc) {
-                key = object->key;
-                hlc = object->version.hlc;
-            }
+    for (; *prefixes != NULL; prefixes++) {
+        const struct store_object *object =
+            services_newest_object(core->services, core->store, *prefixes);
+        if (object != NULL && object->version.hlc > hlc) {
+            key = object->key;
+            hlc = object->version.hlc;
+        }
+    }
     bool is_recent = hlc_wall_ms(hlc) + CORE_SUSPECT_AGE_MS_MAX >= wall_ms;
     store_enter(core->store, is_recent ? key : "");
 }

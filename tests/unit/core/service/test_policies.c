@@ -44,7 +44,8 @@ struct world {
     uint64_t seq;
 };
 
-static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t node)
+static void put_pod_in(struct world *world, uint8_t workload, uint8_t pod, uint64_t node,
+                       enum wire_assignment_state state)
 {
     uint8_t ip[16] = {[10] = 0xff, [11] = 0xff, [12] = 10, [13] = 128, [14] = workload, [15] = pod};
     char name[16];
@@ -53,9 +54,15 @@ static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t
     TEXT_FORMAT(name, "db-%u", pod);
     assignment.workload_key = text_bytes(workloads[workload - 1].key);
     assignment.pod_name = text_bytes(name);
+    assignment.state = state;
     assignment.ip = (struct bytes){ip, sizeof(ip)};
     (void)put_assignment(world->store, world->seq, &assignment);
     services_assignments_changed(world->services, assignment.slot.workload_uid);
+}
+
+static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t node)
+{
+    put_pod_in(world, workload, pod, node, WIRE_ASSIGNMENT_STATE_RUNNING);
 }
 
 static void put_policy_in(struct world *world, const char *space, const char *name,
@@ -142,19 +149,18 @@ static void print_fence(struct buf *text, const struct policy_rule *fence,
     }
 }
 
-static struct services_source refresh(struct world *world)
+static void refresh(struct world *world)
 {
     const struct services_source source = {.store = world->store,
                                            .assignment_body = assignment_body};
     while (!services_refresh(world->services, &source, 1)) {
     }
-    return source;
 }
 
 static struct policy_result compile(struct world *world)
 {
-    const struct services_source source = refresh(world);
-    return services_compile_policies(world->services, &source, HERE, &world->arena);
+    refresh(world);
+    return services_compile_policies(world->services, HERE, &world->arena);
 }
 
 static const char *tell(struct world *world)
@@ -241,6 +247,39 @@ START_TEST(policies_are_additive_and_changes_are_detected)
 }
 END_TEST
 
+START_TEST(unrelated_changes_compile_nothing)
+{
+    struct world world = begin();
+    put_policy(&world, "web",
+               "'podSelector':{},'policyTypes':['Ingress'],'ingress':[{'from':[{"
+               "'namespaceSelector':{},'podSelector':{'matchLabels':{'role':'db'}}}]}]");
+    const struct number_range *peers = compile(&world).sets[0].ranges;
+    const uint64_t revision = services_policies_revision(world.services);
+    put_pod(&world, 3, 2, 4);
+    put_policy_in(&world, "other", "deny", "'podSelector':{},'policyTypes':['Ingress']");
+    refresh(&world);
+    ck_assert_uint_eq(services_policies_revision(world.services), revision);
+    put_pod(&world, 1, 1, HERE); /* Its new sandbox is blocked until the next installation. */
+    ck_assert_ptr_eq(compile(&world).sets[0].ranges, peers);
+    ck_assert_uint_gt(services_policies_revision(world.services), revision);
+    end(&world);
+}
+END_TEST
+
+START_TEST(namespaces_share_equal_sets)
+{
+    struct world world = begin();
+    put_pod(&world, 3, 2, HERE);
+    for (int i = 0; i < 2; i++)
+        put_policy_in(&world, i == 0 ? "default" : "other", "p",
+                      "'podSelector':{},'policyTypes':['Ingress'],'ingress':[{'from':[{'"
+                      "namespaceSelector':{}}]}]");
+    const struct policy_result result = compile(&world);
+    ck_assert(result.namespaces_count == 2 && result.sets_count == 1);
+    end(&world);
+}
+END_TEST
+
 /* The pod is terminating after its Deployment was deleted. */
 START_TEST(a_terminating_pod_keeps_its_rules)
 {
@@ -316,6 +355,10 @@ START_TEST(a_namespace_over_budget_is_isolated_alone)
     ck_assert_msg(problem != NULL && strstr(problem, floods[_i].problem) != NULL, "%s",
                   problem != NULL ? problem : "not isolated");
     ck_assert_str_eq(strchr(tell(&world), ':'), ": 1.1 2.0; to 3.2: everybody TCP1-1 TCP3-3");
+    for (uint8_t i = 30; i < 200; i++) /* Without these pods, the selectors are cheap enough. */
+        put_pod_in(&world, 2, i, 3, WIRE_ASSIGNMENT_STATE_SUCCEEDED);
+    ck_assert((compile(&world).namespaces[0].problem == NULL) ==
+              (strstr(problem, "too long") != NULL));
     end(&world);
 }
 END_TEST
@@ -423,7 +466,7 @@ START_TEST(the_agent_connects_only_where_a_pod_could)
     put_json(&world, "endpoints/default/s", text);
     if (requests[_i].policy != NULL)
         put_policy_in(&world, requests[_i].space, "p", requests[_i].policy);
-    (void)refresh(&world);
+    refresh(&world);
     ck_assert_int_eq(address_parse(requests[_i].to, 0, &to, &error), 0);
     const char *problem = services_route_request(world.services, world.store, &request, &to);
     const char *got = problem != NULL ? problem : address_format(&to, text);
@@ -438,6 +481,8 @@ int main(void)
     TCase *tcase = tcase_create("policies");
     tcase_add_loop_test(tcase, policies_compile_to_addresses, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, policies_are_additive_and_changes_are_detected);
+    tcase_add_test(tcase, unrelated_changes_compile_nothing);
+    tcase_add_test(tcase, namespaces_share_equal_sets);
     tcase_add_test(tcase, a_terminating_pod_keeps_its_rules);
     tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0, ARRAY_LENGTH(floods));
     tcase_add_test(tcase, a_policy_elsewhere_makes_new_pods_wait);

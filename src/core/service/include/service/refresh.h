@@ -42,6 +42,11 @@ uint64_t services_delay_ms(const struct services *services);
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max);
 
+/* Returns the last written object of a kind, or NULL. `prefix` must be that of Services, Endpoints,
+ * EndpointSlices or NetworkPolicies. O(log n), except after that object was deleted. */
+const struct store_object *services_newest_object(struct services *services,
+                                                  const struct store *store, const char *prefix);
+
 /* Compiles the NetworkPolicies for the pods of `node`. Call after `services_refresh` has completed.
  * The result is valid as long as `arena`, and until the next call. A policy that does not decode
  * isolates its namespace. Compiles only what a change has affected, and copies the other grants. */
