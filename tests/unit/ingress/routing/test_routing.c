@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/prng.h"
 #include "base/text.h"
 #include "routing/balance.h"
 #include "routing/canary.h"
@@ -353,6 +354,40 @@ START_TEST(chooses_the_least_busy_pod)
 }
 END_TEST
 
+START_TEST(merging_gives_the_same_order_as_sorting)
+{
+    enum { SOURCES = 6, EACH = 3, COUNT = SOURCES * EACH };
+    static const char *const names[SOURCES] = {"/a", "/b", "/c", "/d", "/e", "/f"};
+    static const struct canary canary;
+    struct route given[COUNT], merged[COUNT], sorted[COUNT];
+    struct prng prng;
+    prng_seed(&prng, 1);
+    for (size_t round = 0, count = 0; round < 300; round++) {
+        const size_t source = round < SOURCES ? round : prng_below(&prng, SOURCES);
+        size_t kept = 0;
+        for (size_t i = 0; i < count; i++)
+            if (merged[i].source != names[source])
+                merged[kept++] = merged[i];
+        count = kept;
+        for (size_t i = source * EACH; i < (source + 1) * EACH; i++)
+            merged[count++] = given[i] =
+                (struct route){.host = names[prng_below(&prng, 2)] + 1,
+                               .path = names[prng_below(&prng, 2)],
+                               .order = prng_below(&prng, 2),
+                               .rules = prng_below(&prng, 4) == 0 ? &canary : NULL,
+                               .owner = "",
+                               .source = names[source],
+                               .target = &given[i]};
+        memcpy(sorted, given, count * sizeof(given[0]));
+        ck_assert_uint_eq(routes_sort(merged, kept, count), routes_sort(sorted, 0, count));
+        for (size_t i = 0; i < count; i++)
+            ck_assert(merged[i].target == sorted[i].target &&
+                      merged[i].canary ==
+                          (sorted[i].canary != NULL ? merged + (sorted[i].canary - sorted) : NULL));
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("ingress/routing");
@@ -371,6 +406,7 @@ int main(void)
     tcase_add_loop_test(tcase, chooses_a_version, 0, ARRAY_LENGTH(canary_cases));
     tcase_add_test(tcase, keeps_users_on_their_version);
     tcase_add_test(tcase, chooses_the_least_busy_pod);
+    tcase_add_test(tcase, merging_gives_the_same_order_as_sorting);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
