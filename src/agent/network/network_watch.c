@@ -87,15 +87,16 @@ static void configure_network(struct network_watch *watch)
 {
     struct podnet *podnet = watch->agent->podnet;
     struct error *error = &watch->error;
-    if (watch->unsettled && settle(watch) < 0)
-        return;
-    if (watch->move &&
-        podnet_move(podnet, &watch->move_to.network, watch->move_to.prefix_bits, error) < 0)
-        return;
-    if (watch->set_nodes && podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, error) < 0)
-        return;
-    if (podnet_reconcile(podnet, &watch->changes, error) == 0 && watch->check)
+    if ((watch->unsettled && settle(watch) < 0) ||
+        (watch->move &&
+         podnet_move(podnet, &watch->move_to.network, watch->move_to.prefix_bits, error) < 0) ||
+        (watch->set_nodes &&
+         podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, error) < 0)) {
+        /* A lasting failure must not hide the loss of the NetworkPolicy table. */
+        (void)podnet_reconcile(podnet, &watch->changes, &ERROR_INIT);
+    } else if (podnet_reconcile(podnet, &watch->changes, error) == 0 && watch->check) {
         watch->found_problem = podnet_problem(podnet);
+    }
     if (watch->unsettled || watch->changes.docker_started)
         docker_rules_add(watch->agent->options->data_dir);
 }
@@ -306,7 +307,8 @@ static void on_worked(void *context)
         finish_subnet_change(watch);
     if (!failed)
         finish_check(watch);
-    floating_host_changed(watch->agent);
+    if (watch->changes.host_touched || watch->check) /* It lists all links and routes. */
+        floating_host_changed(watch->agent);
     wait_for_change(watch);
 }
 

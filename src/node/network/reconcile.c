@@ -136,7 +136,8 @@ static void mark_all_dirty(struct podnet *podnet)
         attached_at(podnet, i)->dirty = true;
 }
 
-static void read_link(struct podnet *podnet, struct nlmsghdr *header)
+static void read_link(struct podnet *podnet, struct nlmsghdr *header,
+                      struct podnet_changes *ret_changes)
 {
     const struct ifinfomsg *link = nlmsg_data(header);
     const struct nlattr *name = nlmsg_find_attr(header, sizeof(*link), IFLA_IFNAME);
@@ -144,6 +145,8 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     /* A newly created link (ifi_change is all ones) does not count as down. */
     bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX;
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
+    ret_changes->host_touched |= name == NULL || nla_len(name) != IFNAMSIZ ||
+                                 !string_has_prefix(nla_data(name), PODNET_LINK_PREFIX);
     podnet->bridges_dirty |= enslaved || link->ifi_family == AF_BRIDGE;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
         mark_all_dirty(podnet);
@@ -168,6 +171,7 @@ static void read_address(struct podnet *podnet, struct nlmsghdr *header,
                          struct podnet_changes *ret_changes)
 {
     const struct ifaddrmsg *address = nlmsg_data(header);
+    ret_changes->host_touched = true;
     if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
         mark_pod_dirty(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
@@ -190,6 +194,7 @@ static void read_route(struct podnet *podnet, struct nlmsghdr *header,
     uint32_t ip = ntohl(nla_get_u32(to));
     const bool is_from_host = route->rtm_protocol != PODNET_ROUTE_ORIGIN;
     podnet->overlap_dirty |= is_from_host;
+    ret_changes->host_touched |= is_from_host;
     /* An overlay such as Tailscale adds the routes to the peers some time after its address. */
     ret_changes->host_changed |=
         is_from_host && header->nlmsg_type == RTM_NEWROUTE && route->rtm_type == RTN_UNICAST;
@@ -251,7 +256,7 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
     switch (header->nlmsg_type) {
     case RTM_NEWLINK:
     case RTM_DELLINK:
-        read_link(podnet, header);
+        read_link(podnet, header, ret_changes);
         return;
     case RTM_NEWADDR:
     case RTM_DELADDR:
@@ -361,6 +366,7 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
     ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty ||
                             podnet->frontends_dirty ||
                             (podnet->service_routes_dirty && podnet->frontends_synced);
+    ret_changes->host_touched |= ret_changes->host_changed;
     podnet->bridges_dirty |= ret_changes->host_changed;
     if (ret_changes->host_changed) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)

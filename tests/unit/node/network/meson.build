@@ -12,6 +12,6 @@ foreach name : ['floating', 'forwarding', 'loopback', 'network_policy', 'pod_rul
   test('node/network/' + name,
     executable('test_network_' + name, 'test_' + name + '.c', link_whole: network_netns,
       c_args: gnu_source, link_args: name == 'service_rules' ? ['-Wl,--wrap=bind'] : [],
-      dependencies: network_test_deps),
+      dependencies: [network_test_deps, jansson_dep]),
     suite: 'integration', timeout: 120)
 endforeach

@@ -1,10 +1,17 @@
 /* Tests NetworkPolicy rules between the pods of one node, and toward external hosts. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include <arpa/inet.h>
 #include <check.h>
+#include <jansson.h>
 
+#include "base/array.h"
+#include "base/hash.h"
+#include "base/prng.h"
+#include "base/text.h"
 #include "tests/unit/node/network/netns.h"
 
 enum { SERVER, FRIEND, OUTSIDER, PODS_COUNT };
@@ -184,6 +191,188 @@ START_TEST(a_failing_tenant_is_isolated_alone)
 }
 END_TEST
 
+static const char *const tamperings[] = {"nft flush ruleset",
+                                         "nft flush set ip shoal0-policies inbound-pods",
+                                         "nft insert rule ip shoal0-policies inbound accept"};
+
+START_TEST(an_external_change_is_undone)
+{
+    struct fixture fixture;
+    struct podnet_changes changes;
+    set_up(&fixture);
+    isolate(&fixture, false, NULL);
+    ck_assert_int_eq(podnet_reconcile(fixture.network, &changes, &ERROR_INIT), 0);
+    podnet_release(fixture.network, &fixture.addresses[OUTSIDER]);
+    attach(&fixture, OUTSIDER);
+    ck_assert_int_eq(podnet_reconcile(fixture.network, &changes, &ERROR_INIT), 0);
+    ck_assert(!changes.policies_lost && !changes.host_touched);
+    ck_assert_int_eq(system(tamperings[_i]), 0);
+    ck_assert_int_eq(podnet_reconcile(fixture.network, &changes, &ERROR_INIT), 0);
+    ck_assert(changes.policies_lost);
+    isolate(&fixture, false, NULL);
+    ck_assert(!reaches(&fixture, FRIEND, &fixture.addresses[SERVER], 80));
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(a_failed_update_replaces_the_table)
+{
+    struct fixture fixture;
+    set_up(&fixture);
+    isolate(&fixture, true, NULL);
+    ck_assert_int_eq(system("nft delete table ip shoal0-policies"), 0);
+    isolate(&fixture, false, NULL);
+    ck_assert(!reaches(&fixture, FRIEND, &fixture.addresses[SERVER], 80));
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(no_pod_is_attached_while_the_table_is_missing)
+{
+    struct fixture fixture;
+    struct address address;
+    const struct podnet_pod pod = {.id = "new", .namespace_name = "default"};
+    set_up(&fixture);
+    isolate(&fixture, false, NULL);
+    ck_assert_int_eq(system("nft delete table ip shoal0-policies"), 0);
+    for (int wanted = -1; wanted <= 0; wanted++) {
+        ck_assert_int_eq(podnet_attach(fixture.network, netns_new(), &pod,
+                                       &(struct address){.port = 0}, &address, &ERROR_INIT),
+                         wanted);
+        isolate(&fixture, false, NULL);
+    }
+    tear_down(&fixture);
+}
+END_TEST
+
+/* ---- Random updates */
+
+static bool is_numbered(const char *name)
+{
+    return name != NULL && (string_has_prefix(name, "p-") || string_has_prefix(name, "@p") ||
+                            string_has_prefix(name, "peers-") || string_has_prefix(name, "ports-"));
+}
+
+/* Hashes a part of `table`. Ignores order, and replaces a numbered name with what it stands for. */
+static uint64_t hash_part(json_t *table, json_t *part) /* NOLINT(misc-no-recursion) */
+{
+    const char *text = json_string_value(part), *key;
+    uint64_t sum = (uint64_t)json_integer_value(part);
+    json_t *value;
+    if (text != NULL && !is_numbered(text))
+        return hash64(text, strlen(text), 0);
+    for (size_t i = 0; text != NULL && i < json_array_size(table); i++) {
+        value = json_object_iter_value(json_object_iter(json_array_get(table, i)));
+        key = json_string_value(json_object_get(value, text[0] == '@' ? "name" : "chain"));
+        if (key != NULL && string_equal(key, text + (text[0] == '@')))
+            sum += hash_part(table, value);
+    }
+    for (size_t i = 0; i < json_array_size(part); i++)
+        sum += hash_part(table, json_array_get(part, i));
+    json_object_foreach(part, key, value)
+    {
+        const bool is_own_name = string_equal(key, "name") || string_equal(key, "chain");
+        if (!string_equal(key, "handle") && !(is_own_name && is_numbered(json_string_value(value))))
+            sum += hash64(key, strlen(key), hash_part(table, value));
+    }
+    return hash64_pair(sum, 1);
+}
+
+/* Returns a hash of the resulting table. Its handle changes when it is replaced. */
+static uint64_t install_and_hash(struct podnet *podnet, const struct podnet_policies *policies,
+                                 int *ret_handle)
+{
+    ck_assert_int_eq(podnet_set_policies(podnet, policies, &ERROR_INIT), 0);
+    FILE *output = popen("nft -j list table ip shoal0-policies", "r");
+    json_auto_t *json = json_loadf(output, 0, NULL);
+    ck_assert_int_eq(pclose(output), 0);
+    json_t *table = json_object_get(json, "nftables");
+    ck_assert_int_eq(
+        json_unpack(json_array_get(table, 1), "{s:{s:i}}", "table", "handle", ret_handle), 0);
+    return hash_part(table, table);
+}
+
+enum { RANDOM_COUNT = 4 };
+
+struct random_policies {
+    struct prng prng;
+    struct number_range values[RANDOM_COUNT][RANDOM_COUNT], pods[2 * RANDOM_COUNT];
+    struct number_set sets[RANDOM_COUNT];
+    struct podnet_grant grants[RANDOM_COUNT][RANDOM_COUNT];
+    struct podnet_policy_rule rules[RANDOM_COUNT];
+    struct podnet_tenant tenants[RANDOM_COUNT];
+};
+
+static uint32_t below(struct random_policies *state, uint32_t bound)
+{
+    return (uint32_t)prng_below(&state->prng, bound);
+}
+
+static void change_set(struct random_policies *state, size_t i)
+{
+    const bool has_ranges = below(state, 5) == 0;
+    for (uint32_t j = 0; j < RANDOM_COUNT; j++) {
+        const uint32_t first = 1 + below(state, 4) + has_ranges * 10 * j;
+        state->values[i][j] = (struct number_range){first, first + has_ranges};
+    }
+    state->sets[i] = (struct number_set){state->values[i], 1 + below(state, RANDOM_COUNT)};
+}
+
+static void change_grants(struct random_policies *state, size_t i)
+{
+    for (size_t j = 0; j < RANDOM_COUNT; j++) /* The index before 0 is PODNET_ANY. */
+        state->grants[i][j] =
+            (struct podnet_grant){below(state, RANDOM_COUNT + 1) - 1, below(state, 3) - 1,
+                                  below(state, 2) ? IPPROTO_TCP : IPPROTO_UDP};
+    state->rules[i].grants = state->grants[i];
+    state->rules[i].grants_count = below(state, RANDOM_COUNT);
+}
+
+static void change_pods(struct random_policies *state, size_t i)
+{
+    struct number_range *pod = &state->pods[2 * i + below(state, 2)];
+    pod->first = pod->last = 0x0a4d0210 + below(state, 8);
+    state->rules[i].outbound = below(state, 4) == 0;
+    state->rules[i].pods = (struct number_set){&state->pods[2 * i], 2};
+    state->tenants[i] = (struct podnet_tenant){.pods = state->rules[i].pods,
+                                               .isolated = below(state, 8) == 0,
+                                               .rules = &state->rules[i],
+                                               .rules_count = 1};
+}
+
+START_TEST(updates_give_the_same_table_as_a_restart)
+{
+    static void (*const changes[])(struct random_policies *, size_t) = {change_set, change_grants,
+                                                                        change_pods};
+    static struct random_policies state;
+    const struct podnet_policies policies = {state.tenants,
+                                             RANDOM_COUNT,
+                                             state.sets,
+                                             RANDOM_COUNT,
+                                             {state.pods, ARRAY_LENGTH(state.pods)}};
+    const int updated_netns = netns_new(), restarted_netns = netns_new();
+    int first_handle, handle;
+    prng_seed(&state.prng, 1);
+    for (size_t i = 0; i < RANDOM_COUNT; i++)
+        change_set(&state, i);
+    netns_enter(updated_netns);
+    struct podnet *updated = netns_network("10.77.2.0/24");
+    (void)install_and_hash(updated, &policies, &first_handle);
+    for (int round = 0; round < 100; round++) {
+        for (uint32_t i = 1 + below(&state, 3); i > 0; i--)
+            changes[below(&state, ARRAY_LENGTH(changes))](&state, below(&state, RANDOM_COUNT));
+        netns_enter(restarted_netns);
+        struct podnet *restarted = netns_network("10.77.2.0/24");
+        const uint64_t wanted = install_and_hash(restarted, &policies, &handle);
+        podnet_close(restarted);
+        netns_enter(updated_netns);
+        ck_assert_msg(install_and_hash(updated, &policies, &handle) == wanted, "round %d", round);
+        ck_assert_int_eq(handle, first_handle);
+    }
+    podnet_close(updated);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/network_policy");
@@ -194,6 +383,10 @@ int main(void)
     tcase_add_test(tcase, a_new_pod_is_blocked_until_its_rules_exist);
     tcase_add_test(tcase, thousands_of_ranges_fit_into_one_rule);
     tcase_add_loop_test(tcase, a_failing_tenant_is_isolated_alone, 0, 2);
+    tcase_add_loop_test(tcase, an_external_change_is_undone, 0, ARRAY_LENGTH(tamperings));
+    tcase_add_test(tcase, a_failed_update_replaces_the_table);
+    tcase_add_test(tcase, no_pod_is_attached_while_the_table_is_missing);
+    tcase_add_test(tcase, updates_give_the_same_table_as_a_restart);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

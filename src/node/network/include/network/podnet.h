@@ -126,8 +126,10 @@ int podnet_sync(struct podnet *podnet, struct error *error);
  * including changes that this module makes. Call podnet_reconcile() then. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_changes {
-    bool repaired;       /* Part of the pod network had to be restored. */
-    bool host_changed;   /* The host's addresses or default route changed, or it has a new route. */
+    bool repaired;     /* Part of the pod network had to be restored. */
+    bool host_changed; /* The host's addresses or default route changed, or it has a new route. */
+    bool host_touched; /* Any link, address or route changed, other than those of pods and Services.
+                        */
     bool policies_lost;  /* The caller must call podnet_set_policies() again. */
     bool docker_started; /* Docker may have created its iptables chains. */
     bool overlap_changed;
@@ -263,7 +265,7 @@ struct podnet_policies {
 };
 /* Replaces all policy rules atomically, or removes them if `policies` is NULL. Existing connections
  * continue. A pod can always reach itself and its node, and cluster nodes can always reach the pod.
- * Takes milliseconds, or a second for 500,000 ranges. After an error the previous rules still
+ * Sends only changes; 500,000 ranges take a second. After an error the previous rules still
  * apply. Fails with ERROR_UNSUPPORTED, enforcing nothing, if the kernel lacks a required nf_tables
  * feature. */
 int podnet_set_policies(struct podnet *podnet, const struct podnet_policies *policies,
