@@ -49,7 +49,7 @@ struct on_demand {
     size_t count, capacity;
     json_t *changed; /* The namespaces to read again, as keys; NULL for all. */
     /* During a refresh: */
-    bool has_new;
+    json_t *affected; /* The namespaces that have gained or lost a port, as keys. */
     const char *visited_namespace;
     size_t visited_count;     /* The ports of that namespace, including repeated ones. */
     struct hold_queue *queue; /* Opened for the first Service. */
@@ -327,7 +327,7 @@ static void note_port(struct on_demand *state, const struct service *service, si
                                      .held.probe_fd = -1};
     memcpy(entry->service_uid, service->uid, sizeof(entry->service_uid));
     memcpy(entry->counted_uid, counted_uid, sizeof(entry->counted_uid));
-    state->has_new = true;
+    json_object_set_new(state->affected, entry->namespace_name, json_true());
 }
 
 static void note_service(void *context, const struct service *service, const uint8_t *counted_uid,
@@ -354,13 +354,13 @@ static void start_watching(struct on_demand *state)
     (void)uv_poll_start(&state->poll, UV_READABLE, on_queue_readable);
 }
 
-bool on_demand_refresh(struct agent *agent)
+json_t *on_demand_refresh(struct agent *agent)
 {
     struct on_demand *state = agent->network->on_demand;
     json_auto_t *changed = state->changed;
     size_t kept_count = 0;
     state->changed = json_object();
-    state->has_new = false;
+    state->affected = json_object();
     state->visited_namespace = "";
     for (size_t i = 0; i < state->count; i++)
         state->ports[i].is_stale = json_object_get(changed, state->ports[i].namespace_name) != NULL;
@@ -371,15 +371,16 @@ bool on_demand_refresh(struct agent *agent)
         core_each_on_demand_service(agent->core, core_services(agent->core),
                                     json_object_iter_key(at), note_service, state);
     for (size_t i = 0; i < state->count; i++)
-        if (state->ports[i].is_stale)
+        if (state->ports[i].is_stale) {
+            json_object_set_new(state->affected, state->ports[i].namespace_name, json_true());
             entry_fini(&state->ports[i], state->queue);
-        else
+        } else {
             state->ports[kept_count++] = state->ports[i];
-    const bool has_changed = state->has_new || kept_count < state->count;
+        }
     state->count = kept_count;
-    if (state->has_new && state->queue == NULL)
+    if (json_object_size(state->affected) > 0 && state->queue == NULL)
         start_watching(state);
-    return has_changed;
+    return state->affected;
 }
 
 void on_demand_changed(struct agent *agent, const char *namespace_name)

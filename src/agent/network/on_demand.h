@@ -3,6 +3,8 @@
 #ifndef SHOAL_AGENT_NETWORK_ON_DEMAND_H
 #define SHOAL_AGENT_NETWORK_ON_DEMAND_H
 
+#include <jansson.h>
+
 #include "base/error.h"
 #include "base/limit.h"
 #include "service/service.h"
@@ -17,8 +19,9 @@ void on_demand_free(struct agent *agent);
 
 /* Notes a change of an autoscaler, or of an object that it may refer to. */
 void on_demand_changed(struct agent *agent, const char *namespace_name);
-/* Processes those changes. Returns true if all frontends must be installed again. */
-bool on_demand_refresh(struct agent *agent);
+/* Processes those changes. Returns a new object whose keys are the namespaces for which
+ * `on_demand_holds` may give new results. */
+json_t *on_demand_refresh(struct agent *agent);
 /* Returns true if new connections to this port of the Service must wait for a pod. */
 bool on_demand_holds(struct agent *agent, const struct service *service, size_t port_index);
 /* Returns a Service for which `on_demand_holds` may give a new result, or NULL. */
