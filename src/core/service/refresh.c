@@ -268,23 +268,33 @@ static struct bytes policy_body(const struct store *store, const char *key)
     return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 
-static void note_version(struct newest_object *newest, const struct store_object *object)
+static void note_version(struct newest_object newest[static 2], const struct store_object *object)
 {
-    if (object == NULL || object->version.hlc <= newest->hlc)
+    if (object == NULL)
         return;
-    newest->hlc = object->version.hlc;
-    memcpy(newest->uid, object->uid, sizeof(newest->uid));
+    struct newest_object noted = {.hlc = object->version.hlc};
+    memcpy(noted.uid, object->uid, sizeof(noted.uid));
+    const bool is_other = memcmp(noted.uid, newest[0].uid, sizeof(noted.uid)) != 0;
+    if (noted.hlc > newest[0].hlc) {
+        newest[1] = newest[is_other ? 0 : 1];
+        newest[0] = noted;
+    } else if (is_other && noted.hlc > newest[1].hlc) {
+        newest[1] = noted;
+    }
 }
 
 const struct store_object *services_newest_object(struct services *services,
                                                   const struct store *store, const char *prefix)
 {
-    struct newest_object *newest = &services->newest_objects[model_key_kind(prefix)->kind];
-    const struct store_object *known = store_object_by_uid(store, newest->uid);
-    if (known != NULL && known->version.hlc == newest->hlc && services->keys_count == 0 &&
-        !services->all)
-        return known;
-    *newest = (struct newest_object){.hlc = 0};
+    struct newest_object *newest = services->newest_objects[model_key_kind(prefix)->kind];
+    for (int i = 0; i < 2 && services->keys_count == 0 && !services->all; i++) {
+        const struct store_object *known = store_object_by_uid(store, newest->uid);
+        if (known != NULL && known->version.hlc == newest->hlc)
+            return known;
+        newest[0] = newest[1];
+        newest[1].hlc = UINT64_MAX;
+    }
+    newest[0] = newest[1] = (struct newest_object){.hlc = 0};
     STORE_OBJECTS_FOREACH (object, store, prefix)
         note_version(newest, object);
     return newest->hlc != 0 ? store_object_by_uid(store, newest->uid) : NULL;
@@ -296,7 +306,7 @@ static void read_object(struct services *services, const struct store *store, co
     struct model_key parsed;
     if (!model_key_parse(key, &parsed))
         return;
-    note_version(&services->newest_objects[parsed.kind], object);
+    note_version(services->newest_objects[parsed.kind], object);
     if (inputs[parsed.kind] == INPUT_POLICY) {
         if (services_read_policy(services, key, policy_body(store, key)))
             policy_tenants_policy_changed(services, parsed.namespace_name);

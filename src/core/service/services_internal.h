@@ -131,11 +131,12 @@ struct services {
     size_t pools_count, pools_capacity;
     struct floating_address *floating; /* Sorted. Outdated while `addresses_stale` is set. */
     size_t floating_count, floating_capacity;
-    /* For each kind that is read key by key, the object with the latest version. It may be gone. */
+    /* For each kind that is read key by key, the two objects with the latest versions. They may be
+     * gone. An `hlc` of UINT64_MAX means that the second is unknown. */
     struct newest_object {
         uint8_t uid[16];
         uint64_t hlc;
-    } newest_objects[MODEL_KINDS_COUNT];
+    } newest_objects[MODEL_KINDS_COUNT][2];
     size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
     /* Changes that the next refresh must process. */
     bool all;

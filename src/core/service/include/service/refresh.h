@@ -43,7 +43,7 @@ bool services_refresh(struct services *services, const struct services_source *s
                       size_t steps_max);
 
 /* Returns the last written object of a kind, or NULL. `prefix` must be that of Services, Endpoints,
- * EndpointSlices or NetworkPolicies. O(log n), except after that object was deleted. */
+ * EndpointSlices or NetworkPolicies. O(log n), except after the last two were deleted. */
 const struct store_object *services_newest_object(struct services *services,
                                                   const struct store *store, const char *prefix);
 
