@@ -11,6 +11,9 @@
 #include "src/node/network/nft.h"
 #include "src/node/network/podnet_internal.h"
 
+/* Until a transaction ends, the kernel keeps a notification of about 8 KB for each element. */
+#define TRANSACTION_OWNERS_MAX 16
+
 /* ---- Buckets */
 
 static bool is_same_backend(const struct podnet_backend *a, const struct podnet_backend *b)
@@ -379,14 +382,11 @@ static size_t list_distinct(const struct podnet_owner *all, size_t all_count,
     return count;
 }
 
-int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
-                         size_t owners_count, struct error *error)
+static int commit_owners(struct podnet *podnet, const struct podnet_owner *const *distinct,
+                         size_t count, struct error *error)
 {
     char name[FRONTENDS_NAME_BYTES];
     struct nft nft;
-    MEM_AUTO const struct podnet_owner **distinct =
-        MEM_NEW_ARRAY(const struct podnet_owner *, owners_count + 1);
-    const size_t count = list_distinct(owners, owners_count, distinct);
     MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, count + 1);
     bool knows_ports = false;
     int result = 0;
@@ -414,6 +414,47 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
     }
     pthread_mutex_unlock(&podnet->lock);
     return result;
+}
+
+/* Returns true if the owner neither takes nor frees an address or port, and so affects no other. */
+static bool keeps_frontends(struct podnet *podnet, const struct podnet_owner *owner)
+{
+    pthread_mutex_lock(&podnet->lock);
+    const size_t place = index_of(podnet, owner->id), count = count_of(podnet, place, owner->id);
+    bool keeps = count == owner->frontends_count;
+    for (size_t i = 0; keeps && i < count; i++) {
+        const struct podnet_frontend *wanted = &owner->frontends[i];
+        keeps = find(&podnet->frontends[place + i], 1, wanted->ip, wanted->protocol,
+                     wanted->port) != NULL;
+    }
+    pthread_mutex_unlock(&podnet->lock);
+    return keeps;
+}
+
+int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
+                         size_t owners_count, struct error *error)
+{
+    MEM_AUTO const struct podnet_owner **rest =
+        MEM_NEW_ARRAY(const struct podnet_owner *, owners_count + 1);
+    const struct podnet_owner *group[TRANSACTION_OWNERS_MAX];
+    const size_t count = list_distinct(owners, owners_count, rest);
+    size_t group_count = 0, rest_count = 0;
+    int result = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (result == 0 && keeps_frontends(podnet, rest[i]))
+            group[group_count++] = rest[i];
+        else
+            rest[rest_count++] = rest[i];
+        if (group_count == TRANSACTION_OWNERS_MAX) {
+            result = commit_owners(podnet, group, group_count, error);
+            group_count = 0;
+        }
+    }
+    memcpy(rest + rest_count, group, group_count * sizeof(group[0]));
+    return commit_owners(podnet, rest, rest_count + group_count,
+                         result == 0 ? error : &ERROR_INIT) < 0
+               ? -1
+               : result;
 }
 
 void podnet_begin_frontends(struct podnet *podnet)

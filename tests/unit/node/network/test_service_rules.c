@@ -165,6 +165,33 @@ START_TEST(a_frontend_keeps_its_buckets_until_many_backends_are_gone)
 }
 END_TEST
 
+/* The first and the last owner also swap their ports, which must happen in one transaction. */
+START_TEST(many_owners_change_their_backends_at_once)
+{
+    enum { COUNT = 40 };
+    struct fixture fixture;
+    struct podnet_frontend frontends[COUNT];
+    struct podnet_owner owners[COUNT];
+    set_up(&fixture, SOCK_STREAM);
+    for (size_t i = 0; i < COUNT; i++) {
+        frontends[i] = virtual_port(&fixture, 1);
+        frontends[i].port = (uint16_t)(8000 + i);
+        owners[i] = owner_of((uint8_t)i, &frontends[i]);
+    }
+    ck_assert_int_eq(podnet_set_frontends(fixture.network, owners, COUNT, &ERROR_INIT), 0);
+    for (size_t i = 1; i < COUNT - 1; i++)
+        frontends[i].backends++;
+    owners[0].frontends = &frontends[COUNT - 1];
+    owners[COUNT - 1].frontends = &frontends[0];
+    ck_assert_int_eq(podnet_set_frontends(fixture.network, owners, COUNT, &ERROR_INIT), 0);
+    for (size_t i = 0; i < COUNT; i++)
+        ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address,
+                                        frontends[i].port, 1),
+                         i == 0 || i == COUNT - 1);
+    tear_down(&fixture);
+}
+END_TEST
+
 START_TEST(session_affinity)
 {
     struct fixture fixture;
@@ -1002,6 +1029,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, connections_are_spread_over_backends);
     tcase_add_test(tcase, a_frontend_keeps_its_buckets_until_many_backends_are_gone);
+    tcase_add_test(tcase, many_owners_change_their_backends_at_once);
     tcase_add_test(tcase, session_affinity);
     tcase_add_test(tcase, session_affinity_expires);
     tcase_add_test(tcase, a_service_without_backends_rejects_immediately);

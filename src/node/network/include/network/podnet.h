@@ -218,10 +218,10 @@ struct podnet_owner {
     size_t frontends_count;
     const char *namespace_name;
 };
-/* Replaces the frontends of all `owners` atomically. The result must not give two owners the same
- * address and port. Existing connections continue, and UDP clients of a removed backend get a new
- * backend. If an ID occurs more than once, as for a Service that was deleted and created again, the
- * last entry counts. Takes 0.2 ms per changed backend, however many there are in total. */
+/* Replaces the frontends of `owners`. Each changes atomically, and all that take or free an address
+ * change together. No two may end up with the same address and port. Existing connections continue,
+ * and UDP clients of a removed backend get a new backend. If an ID occurs more than once, the last
+ * entry counts. Takes 0.2 ms per changed backend, however many there are in total. */
 int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
                          size_t owners_count, struct error *error);
 /* Forgets all owners, as after podnet_open(). The kernel's rules stay unchanged until
