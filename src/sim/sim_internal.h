@@ -62,6 +62,12 @@ struct sim_event {
     struct bytes payload; /* Owned. */
 };
 
+/* A node's link. Streams in both directions share its rate, and datagrams overtake them. */
+struct sim_link {
+    uint32_t bytes_per_ms; /* 0 if the rate is unlimited. */
+    uint64_t carried_bytes, busy_until_ms;
+};
+
 /* An entry of the event queue. It has the sort key, so that sorting reads no events. */
 struct sim_queued {
     uint64_t at_ms, rank;
@@ -118,6 +124,7 @@ struct sim_uid {
 RB_HEAD(sim_uids, sim_uid);
 
 struct sim_node {
+    struct sim_link link;
     uint32_t index;
     uint64_t node_id;
     uint64_t incarnation;  /* Increases with every agent start. */

@@ -54,6 +54,8 @@ static void take_payload(struct store *store, struct bytes in, struct buf *datag
         take(store, &message, datagram, stream);
         in = (struct bytes){in.data + consumed_bytes, in.size_bytes - consumed_bytes};
     }
+    if (store_transfer_state(store) == STORE_TRANSFER_READY)
+        store_transfer_request(store, stream);
     wire_arena_fini(&arena);
 }
 
@@ -61,6 +63,8 @@ static void take_payload(struct store *store, struct bytes in, struct buf *datag
 static void exchange(struct store *stores[2])
 {
     struct buf datagrams[2] = {BUF_INIT, BUF_INIT}, streams[2] = {BUF_INIT, BUF_INIT};
+    store_transfer_end(stores[0]); /* The input may have begun one. */
+    store_transfer_end(stores[1]);
     store_put_digest(stores[0], false, &datagrams[1]);
     for (size_t round = 0; datagrams[0].size_bytes + datagrams[1].size_bytes +
                                streams[0].size_bytes + streams[1].size_bytes >

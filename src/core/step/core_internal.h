@@ -117,6 +117,8 @@ struct core {
 
     bool resources_due; /* Clients have changed the extended resources of this node. */
     struct bootstrap bootstrap;
+    struct transfer_pace transfer;
+    bool lacks_state; /* As in this node's status (proto/state.md 6.10). */
     struct bans bans;
     /* The `member_revision` to which the removals were last applied; 0 after one has changed. */
     uint64_t removals_revision;
@@ -152,11 +154,6 @@ struct core {
     /* ---- queries.c */
     /* Readers were notified of a Service change and have not read it yet. */
     bool services_notified;
-
-    /* ---- receive.c */
-    /* The peer that is the source of the current bulk transfer (proto/state.md 6.8). */
-    uint64_t sync_source;
-    boot_ms_t sync_source_until_boot_ms;
 
     /* ---- records/ */
     /* Why local pods cannot reach other nodes; "" if they can. */

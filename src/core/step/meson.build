@@ -58,6 +58,7 @@ step_lib = static_library('step', combine ? units : files(
     'replication/digests.c',
     'replication/endpoint_withdrawal.c',
     'replication/relay.c',
+    'replication/transfers.c',
     'writes/acks.c',
     'writes/announcements.c',
     'writes/commit_rounds.c',

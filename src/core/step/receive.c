@@ -12,8 +12,6 @@
 
 /* Maximum records of one stream message that are gossiped onward. */
 #define SPREAD_STREAM_MAX 16
-/* After a bulk transfer from one peer, other peers are not used as a source for this long. */
-#define SYNC_SOURCE_MS 1000
 
 /* Handles a membership message. Returns false if the rest of the payload must be dropped. */
 static bool take_swim(struct core *core, uint64_t node, const struct address *address,
@@ -40,55 +38,6 @@ static void take_evict(struct core *core, const struct wire_evict *evict)
 {
     struct control_view view = control_view_of(core);
     (void)control_evict(core->control, &view, evict, &core->control_output);
-}
-
-/* Returns true if another peer is already sending a bulk transfer. Receiving the same megabytes
- * from several peers would cost more than waiting (proto/state.md 6.8). */
-static bool has_other_sync_source(struct core *core, uint64_t node,
-                                  const struct wire_message *message)
-{
-    bool busy = core->now.boot_ms < core->sync_source_until_boot_ms;
-    bool begins = message->type == WIRE_MESSAGE_LEAVES ||
-                  message->type == WIRE_MESSAGE_LEAF_SUMMARIES ||
-                  (message->type == WIRE_MESSAGE_DIGEST &&
-                   message->as.digest.root != store_digest(core->store, NULL));
-    if (busy && begins && node != core->sync_source)
-        return true;
-    if (message->type == WIRE_MESSAGE_LEAVES) {
-        core->sync_source = node;
-        core->sync_source_until_boot_ms = core->now.boot_ms + SYNC_SOURCE_MS;
-    }
-    return false;
-}
-
-static void take_anti_entropy(struct core *core, uint64_t node, const struct address *address,
-                              const struct wire_message *message)
-{
-    buf_auto_t datagram = BUF_INIT;
-    buf_auto_t stream = BUF_INIT;
-    uint64_t root = store_digest(core->store, NULL);
-    if (message->type == WIRE_MESSAGE_DIGEST) {
-        if (!bootstrap_take_digest(core, node, &message->as.digest))
-            return;
-        core->differs = message->as.digest.root != root;
-        core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
-        core->is_joining = core->is_joining && core->differs;
-        digests_note(core, node, !core->differs);
-        archive_take_digest(core, node, address, &message->as.digest);
-    }
-    if (has_other_sync_source(core, node, message))
-        return;
-    (void)store_anti_entropy(core->store, core->now, message, &datagram, &stream);
-    if (datagram.size_bytes > DATAGRAM_BYTES_MAX) {
-        buf_append(&stream, datagram.data, datagram.size_bytes);
-        buf_clear(&datagram);
-    }
-    if (datagram.size_bytes > 0)
-        effects_datagram(core->effects, node, address,
-                         (struct bytes){datagram.data, datagram.size_bytes});
-    if (stream.size_bytes > 0)
-        effects_stream(core->effects, node, address,
-                       (struct bytes){stream.data, stream.size_bytes});
 }
 
 /* Sends the records that a peer requested after a hint. Uses datagrams where possible, which need
@@ -222,14 +171,13 @@ static bool take_replication(struct core *core, uint64_t node, const struct addr
         if (message->as.want.hinted)
             send_hinted(core, node, address, &message->as.want);
         else
-            take_anti_entropy(core, node, address, message);
+            transfers_take(core, node, address, message);
         return true;
     case WIRE_MESSAGE_DIGEST:
     case WIRE_MESSAGE_SUMMARIES:
     case WIRE_MESSAGE_LEAVES_QUERY:
     case WIRE_MESSAGE_LEAVES:
-    case WIRE_MESSAGE_LEAF_SUMMARIES:
-        take_anti_entropy(core, node, address, message);
+        transfers_take(core, node, address, message);
         return true;
     case WIRE_MESSAGE_BATCH:
         take_batch(core, &message->as.batch);
@@ -355,6 +303,14 @@ static void receive_from_joiner(struct core *core, const struct event *event)
         core->stats.messages_rejected++;
 }
 
+/* What is new to a node that is catching up is not new to its peers (proto/state.md 6.7). */
+static uint32_t spread_limit(const struct core *core, uint64_t node, bool stream)
+{
+    if (core->lacks_state || (stream && node == core->transfer.source))
+        return 0;
+    return stream ? SPREAD_STREAM_MAX : UINT32_MAX;
+}
+
 void receive_payload(struct core *core, const struct event *event)
 {
     buf_auto_t response = BUF_INIT;
@@ -381,7 +337,7 @@ void receive_payload(struct core *core, const struct event *event)
         address = &known; /* Reply to the member's address, not to the stream's ephemeral port. */
     swim_flush(core);
     keys_note_peer_key(core, node, event->key_id);
-    core->spread_left = stream ? SPREAD_STREAM_MAX : UINT32_MAX;
+    core->spread_left = spread_limit(core, node, stream);
     while (payload.size_bytes > 0) {
         struct wire_message message;
         wire_arena_reset(&core->arena); /* Nothing decoded outlives its message. */
@@ -411,8 +367,6 @@ void receive_payload(struct core *core, const struct event *event)
         payload.data += consumed_bytes;
         payload.size_bytes -= consumed_bytes;
     }
-    if (core->spread_left == 0 && node == core->sync_source)
-        core->sync_source_until_boot_ms = core->now.boot_ms + SYNC_SOURCE_MS;
     if (response.size_bytes > 0)
         effects_stream(core->effects, node, address,
                        (struct bytes){response.data, response.size_bytes});

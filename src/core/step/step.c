@@ -203,7 +203,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
 {
     ASSERT(!core->started);
     wire_arena_reset(&core->arena);
-    bootstrap_restore(core, table, key);
+    bootstrap_restore(core, table, key, payload);
     switch (table) {
     case EFFECT_TABLE_META:
         sole_voter_restore(core, key, payload);
@@ -295,6 +295,7 @@ static void report_to_membership(struct core *core, const struct event *event)
         return;
     case EVENT_STREAM_FAILED:
         member_stream_failed(core->members, core->now, event->node);
+        transfers_stream_failed(core, event->node);
         return;
     case EVENT_WATCH_LOST:
         member_watch_lost(core->members, core->now, event->node, &core->member_output);
@@ -476,6 +477,7 @@ static void settle(struct core *core, bool pauses_control)
     clones_tick(core);
     store_tick(core->store, core->now);
     archive_settle(core);
+    transfers_settle(core);
     strong_timer(core);
     capacity_tick(core);
     if (core->assignments_complete_boot_ms <= core->now.boot_ms)

@@ -51,6 +51,7 @@ void store_free(struct store *store)
     set_aside_fini(store);
     records_fini(store);
     hints_free(store);
+    store_transfer_end(store);
     arena_fini(&store->scratch);
     record_reader_free(store->reader);
     mem_free(store->reads);

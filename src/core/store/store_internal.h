@@ -241,11 +241,11 @@ struct store {
     uint64_t buckets[STORE_BUCKETS_COUNT];
     uint64_t leaves[STORE_LEAVES_COUNT];
 
-    /* `updates_count` counts the peer records that changed the digest. `updates_at_last_response`
-     * is that count when a truncated exchange was last resumed. `summaries_bucket` is where the
-     * next list of summaries starts. */
-    uint64_t updates_count, updates_at_last_response;
-    uint32_t summaries_bucket;
+    uint64_t updates_count;          /* Counts the peer records that changed the digest. */
+    struct store_transfer *transfer; /* NULL if none is in progress. */
+    uint64_t pages_count;
+    uint64_t transfer_first;     /* The key hash at which the next transfer begins. */
+    boot_ms_t transfer_boot_ms;  /* The earliest time for it. */
     struct requested *requested; /* Recent requests caused by hints; allocated on demand. */
     /* Digest items of recently stored records; allocated when the first hint arrives. */
     uint64_t *recent;

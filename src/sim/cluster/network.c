@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/sim/sim_internal.h"
 
 #define LATENCY_MIN_MS 0
@@ -130,6 +131,19 @@ static uint8_t key_of(const struct sim_node *sender, const struct effect *effect
     return effect->key_id != 0 || sender->core == NULL ? effect->key_id : sim_sealing_key(sender);
 }
 
+/* Counts a packet on the links of both nodes, and delays a stream until they have carried it. */
+static void carry(struct sim *sim, struct sim_event *event)
+{
+    for (int i = 0; i < 2; i++) {
+        struct sim_link *link = &sim->nodes[i == 0 ? event->from : event->to].link;
+        link->carried_bytes += event->payload.size_bytes;
+        if (link->bytes_per_ms != 0 && event->kind == SIM_STREAM)
+            event->at_ms = link->busy_until_ms = max_u64(link->busy_until_ms, event->at_ms) +
+                                                 event->payload.size_bytes / link->bytes_per_ms;
+    }
+    sim_schedule(sim, event);
+}
+
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect)
 {
     uint32_t to = node_at(sim, &effect->address);
@@ -153,7 +167,7 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
         struct sim_event event = event_to(sim, SIM_DATAGRAM, from, to, latency_ms(sim));
         event.key_id = key_id;
         event.payload = payload_of(&sim->nodes[from], effect->payload);
-        sim_schedule(sim, &event);
+        carry(sim, &event);
     }
 }
 
@@ -169,7 +183,7 @@ void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect
         struct sim_event event = event_to(sim, SIM_STREAM, from, to, 1 + latency_ms(sim));
         event.key_id = key_id;
         event.payload = payload_of(&sim->nodes[from], effect->payload);
-        sim_schedule(sim, &event);
+        carry(sim, &event);
         return;
     }
     struct sim_event failed =

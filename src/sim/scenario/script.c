@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "src/sim/scenario/absences.h"
 #include "src/sim/scenario/apps.h"
+#include "src/sim/scenario/joins.h"
 #include "src/sim/scenario/stats.h"
 #include "src/sim/scenario/turnover.h"
 
@@ -216,6 +217,13 @@ static void read_turnover(struct reader *reader)
         report_error(reader, "'turnover' needs at least %d nodes", TURNOVER_NODES_MIN);
 }
 
+static void read_joins(struct reader *reader)
+{
+    reader->statement->count = take_count(reader, "a number of rounds", 1000);
+    if (reader->script->nodes < JOINS_NODES_MIN)
+        report_error(reader, "'joins' needs at least %d nodes", JOINS_NODES_MIN);
+}
+
 static void read_expect(struct reader *reader)
 {
     static const char *const comparisons[] = {"<=", ">=", "="};
@@ -325,6 +333,7 @@ static const struct {
     {"loss", SCRIPT_LOSS, read_loss},
     {"absences", SCRIPT_ABSENCES, read_absences},
     {"turnover", SCRIPT_TURNOVER, read_turnover},
+    {"joins", SCRIPT_JOINS, read_joins},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},
     {"shift-addresses", SCRIPT_SHIFT_ADDRESSES, read_nothing},
     {"run", SCRIPT_RUN, read_run},

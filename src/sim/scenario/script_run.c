@@ -8,6 +8,7 @@
 #include "src/sim/scenario/absences.h"
 #include "src/sim/scenario/apps.h"
 #include "src/sim/scenario/extras.h"
+#include "src/sim/scenario/joins.h"
 #include "src/sim/scenario/script.h"
 #include "src/sim/scenario/stats.h"
 #include "src/sim/scenario/turnover.h"
@@ -376,6 +377,9 @@ static uint32_t act(struct player *player, uint32_t at)
         break;
     case SCRIPT_TURNOVER:
         turnover_run(sim, statement->count);
+        break;
+    case SCRIPT_JOINS:
+        joins_run(sim, statement->count);
         break;
     case SCRIPT_SHIFT_ADDRESSES:
         sim->address_shift++;

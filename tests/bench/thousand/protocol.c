@@ -252,10 +252,14 @@ static void replicate(struct peer *peer, const struct wire_message *message)
                     true);
         protocol_receive(peer, message->as.batch.records, false);
     }
+    if (message->type == WIRE_MESSAGE_DIGEST && !message->as.digest.reply)
+        store_transfer_end(world.store); /* The peers share a store, so none may keep it busy. */
     if (!store_anti_entropy(world.store, now(), message, &datagram, &stream) &&
         store_apply(world.store, now(), STORE_REMOTE, message, &change) != STORE_INVALID &&
         change.response)
         store_put_record(world.store, &change, &stream);
+    if (store_transfer_state(world.store) == STORE_TRANSFER_READY)
+        store_transfer_request(world.store, &stream);
     send_datagram(peer, &datagram);
     send_stream(peer, &stream);
 }

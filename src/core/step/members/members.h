@@ -20,6 +20,8 @@ boot_ms_t swim_hold_deadline(const struct core *core);
 /* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
  * unknown one. */
 void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* Returns true if the node has reported that it is still receiving the state. */
+bool peer_lacks_state(const struct core *core, uint64_t node);
 /* `record` may be NULL, which yields false. */
 bool leaving_is_announced(const struct wire_member *record);
 bool is_leaving_taint(const struct wire_taint *taint);

@@ -124,6 +124,13 @@ void send_to_node(struct core *core, uint64_t node, struct bytes payload)
         effects_stream(core->effects, node, &address, payload);
 }
 
+bool peer_lacks_state(const struct core *core, uint64_t node)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status = store_node_status_transient(core->store, node, &space);
+    return status != NULL && status->lacks_state;
+}
+
 bool is_leaving_taint(const struct wire_taint *taint)
 {
     return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&

@@ -167,5 +167,6 @@ void coordinator_note_absences(struct core *core)
 
 bool coordinator_may_be_new(const struct core *core)
 {
-    return !core->synced || core->now.boot_ms < core->commits->changed_boot_ms + HANDOVER_MS;
+    return !core->synced || core->transfer.is_behind ||
+           core->now.boot_ms < core->commits->changed_boot_ms + HANDOVER_MS;
 }

@@ -36,6 +36,7 @@ void records_publish_status(struct core *core)
         .problems = problems,
         .problems_count = problems_publish(core, problems),
         .assignments_complete = core->assignments_complete,
+        .lacks_state = core->lacks_state,
         .healing_paused = member_is_healing_paused(core->members),
         .pressure = {(const uint8_t *)core->pressure, strlen(core->pressure)},
         .network_problem = {(const uint8_t *)core->network_problem, strlen(core->network_problem)},
@@ -66,6 +67,7 @@ bool core_awaits_objects_on_disk(const struct core *core)
 {
     return core->replies_count + core->acks_count + core->confirmations_count > 0 ||
            core->controller_write_sequence > core->persisted_sequence ||
+           core->transfer.newer_sequence > core->persisted_sequence ||
            core->culprits_sequence > core->persisted_sequence;
 }
 
@@ -362,5 +364,6 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
 void records_commit(struct core *core, const struct wire_object *record)
 {
     const struct wire_message message = {.type = WIRE_MESSAGE_OBJECT, .as.object = *record};
-    (void)apply(core, &message, true, NULL);
+    /* A new node only coordinates the writes of others, which gossip them too. */
+    (void)apply(core, &message, !core->bootstrap.pending, NULL);
 }

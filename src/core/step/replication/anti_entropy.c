@@ -1,5 +1,6 @@
 /* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 
@@ -73,7 +74,8 @@ void rounds_assume_synced(struct core *core)
         return;
     bool long_enough = core->first_exchange_boot_ms != BOOT_MS_NEVER &&
                        core->now.boot_ms >= core->first_exchange_boot_ms + SYNC_ASSUMED_MS &&
-                       !archive_is_busy(core);
+                       !archive_is_busy(core) && core->transfer.source == 0 &&
+                       !core->transfer.is_behind;
     bool nobody = swim_start_hold_over(core) && member_live_count(core->members) <= 1;
     if (long_enough || nobody)
         core->synced = true;
@@ -86,6 +88,8 @@ void rounds_assume_synced(struct core *core)
  * ten thousand. */
 static uint64_t sync_period_ms(const struct core *core)
 {
+    if (core->transfer.source != 0)
+        return SYNC_STORM_PERIOD_MS; /* The rounds only carry queries for clocks and members. */
     uint64_t lagging_ms = LAGS_PER_PERIOD * batches_lag_ms(core->batches, core->now.boot_ms);
     if (core->synced && core->rounds_behind == 0 && lagging_ms > SYNC_PERIOD_MS)
         return lagging_ms;
@@ -93,6 +97,12 @@ static uint64_t sync_period_ms(const struct core *core)
         return SYNC_STORM_PERIOD_MS;
     bool equal = core->synced && !core->differs && core->rounds_behind == 0;
     return equal ? SYNC_PERIOD_MS : SYNC_FAST_PERIOD_MS;
+}
+
+void rounds_hurry(struct core *core)
+{
+    core->differs = true;
+    core->sync_boot_ms = min_u64(core->sync_boot_ms, core->now.boot_ms + SYNC_FAST_PERIOD_MS);
 }
 
 /* Schedules extra rounds after this process was paused and missed gossip. */
@@ -161,8 +171,8 @@ void rounds_due(struct core *core)
  * because even an idle agent wakes three times per second. */
 boot_ms_t rounds_deadline(const struct core *core)
 {
-    bool rides = core->synced && !core->differs && core->rounds_behind == 0 &&
-                 !core->digest_waits && !core->unknown_nodes_stale && core->newer_generation == 0 &&
-                 !gossip_in_storm(core->gossip, core->now);
+    bool rides = core->synced && core->transfer.source == 0 && !core->differs &&
+                 core->rounds_behind == 0 && !core->digest_waits && !core->unknown_nodes_stale &&
+                 core->newer_generation == 0 && !gossip_in_storm(core->gossip, core->now);
     return rides ? BOOT_MS_NEVER : core->sync_boot_ms;
 }

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/bytes.h"
 #include "base/text.h"
+#include "shoal/durability.h"
 #include "shoal/set_aside.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/records.h"
@@ -35,11 +37,34 @@ static void send_stream(struct core *core, uint64_t node, const struct address *
     buf_fini(payload);
 }
 
-static void request_page(struct core *core, const struct address *address,
-                         const struct wire_archive_cursor *from)
+/* Returns false if the cursor is there already, as it is after a page that arrives twice. */
+static bool set_cursor(struct core *core, const struct wire_archive_cursor *to)
+{
+    const struct wire_archive_cursor from = core->archive.cursor;
+    core->archive.cursor =
+        (struct wire_archive_cursor){.serials = to->serials, .high = to->high, .low = to->low};
+    return from.serials != to->serials || from.high != to->high || from.low != to->low;
+}
+
+void archive_restore_cursor(struct core *core, struct bytes payload)
+{
+    struct wire_archive_cursor cursor;
+    if (wire_archive_cursor_decode(payload, &core->arena, &cursor) == WIRE_OK)
+        (void)set_cursor(core, &cursor);
+}
+
+static void persist_cursor(struct core *core)
+{
+    buf_auto_t payload = BUF_INIT;
+    wire_archive_cursor_encode(&core->archive.cursor, &payload);
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
+                    bytes_of_string(CORE_UNSYNCHRONIZED_KEY), bytes_of_buf(&payload));
+}
+
+static void request_page(struct core *core, const struct address *address)
 {
     struct buf query = BUF_INIT;
-    store_put_archive_query(core->store, from, &query);
+    store_put_archive_query(core->store, &core->archive.cursor, &query);
     send_stream(core, core->archive.source, address, &query);
     core->archive.next_boot_ms = core->now.boot_ms + PAGE_TIMEOUT_MS;
 }
@@ -63,7 +88,9 @@ void archive_take_digest(struct core *core, uint64_t node, const struct address 
         return;
     archive->source = node;
     archive->hash_before = hash;
-    request_page(core, address, &(struct wire_archive_cursor){.serials = false});
+    if (!core->bootstrap.pending || archive->caught_up) /* A new node resumes its first copy. */
+        archive->cursor = (struct wire_archive_cursor){.serials = false};
+    request_page(core, address);
 }
 
 bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest)
@@ -83,7 +110,11 @@ static void take_page(struct core *core, const struct address *address,
 {
     struct archive *archive = &core->archive;
     if (page->has_next) {
-        request_page(core, address, &page->next);
+        if (!set_cursor(core, &page->next))
+            return;
+        if (core->bootstrap.pending)
+            persist_cursor(core);
+        request_page(core, address);
         return;
     }
     if (store_archive_hash(core->store) != archive->hash_before)

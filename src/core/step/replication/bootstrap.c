@@ -25,17 +25,21 @@ _Static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
 static void persist_pending(struct core *core)
 {
     static const uint8_t yes[] = {1};
-    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
+    core->bootstrap.sequence = ++core->persist_sequence;
+    effects_persist(core->effects, core->persist_sequence, EFFECT_TABLE_META,
                     bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
                     (struct bytes){yes, core->bootstrap.pending ? sizeof(yes) : 0});
 }
 
-void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key)
+void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key,
+                       struct bytes payload)
 {
     if (table != EFFECT_TABLE_META && table != EFFECT_TABLE_KEYS)
         core->bootstrap.has_state = true;
-    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_UNSYNCHRONIZED_KEY))
-        core->bootstrap.pending = true;
+    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_UNSYNCHRONIZED_KEY)) {
+        core->bootstrap.pending = core->lacks_state = true;
+        archive_restore_cursor(core, payload);
+    }
 }
 
 void bootstrap_start(struct core *core)
@@ -44,7 +48,7 @@ void bootstrap_start(struct core *core)
     core->bootstrap.drawn_boot_ms = core->now.boot_ms;
     if (core->bootstrap.pending || core->bootstrap.has_state || !joins)
         return;
-    core->bootstrap.pending = true;
+    core->bootstrap.pending = core->lacks_state = true;
     /* This write reaches the disk no later than the first replicated record. */
     persist_pending(core);
 }
@@ -62,17 +66,16 @@ static uint64_t equal_buckets(const struct core *core, const struct wire_digest 
 
 /* Compares a peer's digest during the first synchronization. Each bucket only has to match once,
  * because under constant writes they may never all match at the same time. */
-bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest)
+void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_digest *digest)
 {
     struct bootstrap *bootstrap = &core->bootstrap;
     if (!bootstrap->pending)
-        return true;
-    if (!digest->reply)
-        /* Ignore digests that are not replies: only a reply proves that the peer is
-         * synchronized. */
-        return false;
+        return;
     bootstrap->source = node;
     bootstrap->replied_boot_ms = core->now.boot_ms;
+    if (core->transfer.source != 0 &&
+        core->now.boot_ms >= core->transfer.changed_boot_ms + SYNC_PERIOD_MS)
+        return; /* What matches now is outdated by the end of a long transfer. */
     bootstrap->equal_buckets |= equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
         bootstrap->pending = false;
@@ -80,7 +83,11 @@ bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_d
         persist_pending(core);
         problems_set(core, CORE_PROBLEM_UNSYNCHRONIZED, PROBLEM_ERROR, NULL);
     }
-    return true;
+}
+
+bool bootstrap_lacks_records(const struct core *core)
+{
+    return core->bootstrap.pending && core->bootstrap.equal_buckets != ALL_BUCKETS;
 }
 
 #define UNSYNCHRONIZED(why) "this node has not received the cluster's state since it joined: " why

@@ -29,8 +29,16 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
             break;
         effects_datagram(core->effects, target->node, &address,
                          (struct bytes){packet.data, packet.size_bytes});
+        if (i == 0 && peer_lacks_state(core, target->node))
+            break; /* A backlog of updates would repeat what its transfer brings. */
         buf_clear(&packet);
     }
+}
+
+/* A node that is catching up fetches large records once, instead of getting them from all sides. */
+static bool takes_large_records(void *context, const struct member_view *view)
+{
+    return !peer_lacks_state(context, view->node);
 }
 
 void broadcast_flush(struct core *core)
@@ -44,7 +52,8 @@ void broadcast_flush(struct core *core)
         flush_to(core, &targets[i], members_count);
     buf_auto_t large = BUF_INIT;
     while (gossip_take_large(core->gossip, &large)) {
-        targets_count = member_pick(core->members, GOSSIP_FANOUT, 0, NULL, NULL, targets);
+        targets_count =
+            member_pick(core->members, GOSSIP_FANOUT, 0, takes_large_records, core, targets);
         for (size_t i = 0; i < targets_count; i++) {
             struct address address = swim_address_of(&targets[i].record->address);
             effects_stream(core->effects, targets[i].node, &address,

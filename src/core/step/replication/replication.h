@@ -25,15 +25,26 @@ void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_
 
 /* ---- bootstrap.c */
 /* Notes a record that is read from the disk. */
-void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key);
+void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key,
+                       struct bytes payload);
 void bootstrap_start(struct core *core);
-/* Returns false if the digest must be ignored. */
-bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest);
+void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_digest *digest);
+/* Returns true if the first synchronization needs more than the archive. */
+bool bootstrap_lacks_records(const struct core *core);
 /* Returns the peer for this anti-entropy round, or 0 for any peer. Reports a problem if
  * bootstrapping takes long. */
 uint64_t bootstrap_next_peer(struct core *core);
 
+/* ---- transfers.c */
+/* Handles a message of the anti-entropy exchange. */
+void transfers_take(struct core *core, uint64_t node, const struct address *address,
+                    const struct wire_message *message);
+void transfers_stream_failed(struct core *core, uint64_t node);
+/* Needs no deadline, because rounds wake the node during a transfer. */
+void transfers_settle(struct core *core);
+
 /* ---- anti_entropy.c */
+void rounds_hurry(struct core *core); /* Brings the next round forward. */
 void rounds_sync_with(struct core *core, uint64_t node);
 /* Marks this node as synchronized after a timeout, or if it has no peers. */
 void rounds_assume_synced(struct core *core);
@@ -41,6 +52,8 @@ void rounds_due(struct core *core);
 boot_ms_t rounds_deadline(const struct core *core);
 
 /* ---- archive.c */
+/* Decodes the position that a new node keeps in its CORE_UNSYNCHRONIZED_KEY record. */
+void archive_restore_cursor(struct core *core, struct bytes payload);
 void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_digest *digest);
 /* Returns true if this node has copied a peer's archive since startup, or does not need this

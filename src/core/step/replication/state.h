@@ -40,8 +40,9 @@ struct clock {
 
 /* See replication/bootstrap.c. */
 struct bootstrap {
-    bool has_state; /* The disk had records when the agent started. */
-    bool pending;   /* The first synchronization is not complete. */
+    bool has_state;    /* The disk had records when the agent started. */
+    bool pending;      /* The first synchronization is not complete. */
+    uint64_t sequence; /* Of the last disk write of `pending`. */
     /* Bit i is set once bucket i has matched that of a synchronized peer. */
     uint64_t equal_buckets;
     uint64_t source; /* The peer that replied since the last anti-entropy round; 0 if none. */
@@ -50,11 +51,24 @@ struct bootstrap {
     bool is_full;              /* A peer's record was rejected because of a limit. */
 };
 
+/* See replication/transfers.c. */
+struct transfer_pace {
+    uint64_t source, generation; /* The source is 0 if no transfer is in progress. */
+    boot_ms_t changed_boot_ms;   /* When one last began or ended. */
+    boot_ms_t waiting_boot_ms;   /* Since when it has waited for a page or for the disk. */
+    uint64_t slack_ms;           /* Extends the timeout after slow pages. */
+    /* The disk sequence numbers of the last two pages, and that of the previous step. */
+    uint64_t older_sequence, newer_sequence, settled_sequence;
+    uint32_t full_pages_count;
+    bool is_behind;
+};
+
 /* See replication/archive.c. */
 struct archive {
-    uint64_t source;        /* The node whose archive is being copied; 0 if none. */
-    uint64_t hash_before;   /* The hash of this node's archive when the copy began. */
-    boot_ms_t next_boot_ms; /* Earliest time to copy a peer's archive again. */
+    struct wire_archive_cursor cursor; /* The page that was last requested. */
+    uint64_t source;                   /* The node whose archive is being copied; 0 if none. */
+    uint64_t hash_before;              /* The hash of this node's archive when the copy began. */
+    boot_ms_t next_boot_ms;            /* Earliest time to copy a peer's archive again. */
     uint64_t pause_ms;
     bool caught_up;        /* The archive has matched a peer's at least once since startup. */
     size_t reported_count; /* The last reported number of set-aside objects. */

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
+#include "src/core/step/members/members.h"
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
 
@@ -28,6 +29,9 @@
  * load. */
 #define QUERY_AGAIN_MIN_MS 250
 #define QUERY_AGAIN_MAX_MS 1000
+/* A large record waits behind the pages of a member that is catching up. Only one pass in this many
+ * sends it to such a member again. */
+#define PASSES_PER_RECORD 8
 /* Largest cluster in which CORE_ACK_SHOWN queries members. In larger ones, gossip delivers a write
  * in time and querying costs more than it saves. */
 #define QUERY_SHOWN_MEMBERS_MAX 64
@@ -65,8 +69,10 @@ struct ack {
     bool changed;         /* A confirmation arrived since the last check. */
     struct wire_version version;
     uint8_t uid[16];
-    struct buf payload;     /* The reply to the client. */
-    struct buf query;       /* The encoded record, followed by a `stored_query` message. */
+    struct buf payload; /* The reply to the client. */
+    struct buf query;   /* The encoded record, followed by a `stored_query` message. */
+    size_t record_bytes;
+    uint32_t passes_count;  /* How often all members were queried. */
     struct holder *holders; /* The members that have confirmed. */
     size_t holders_count, holders_capacity;
 };
@@ -157,6 +163,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
         .version = {.hlc = object->version.hlc, .node = object->version.node},
         .payload = BUF_INIT,
         .query = BUF_INIT,
+        .record_bytes = record->size_bytes,
     };
     memcpy(ack->uid, object->uid, sizeof(ack->uid));
     buf_append(&ack->payload, payload->data, payload->size_bytes);
@@ -333,7 +340,12 @@ static void send_queries(struct core *core, struct ack *ack)
              is_known_to(core, ack, holder->coordinator)) ||
             (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT))
             continue;
-        datagram_outbox_add(core, view.node, query);
+        const bool is_on_its_way = !small && ack->passes_count % PASSES_PER_RECORD != 0 &&
+                                   peer_lacks_state(core, view.node);
+        const size_t skipped_bytes = is_on_its_way ? ack->record_bytes : 0;
+        datagram_outbox_add(
+            core, view.node,
+            (struct bytes){query.data + skipped_bytes, query.size_bytes - skipped_bytes});
         ack->queried_up_to = view.node;
         budget--;
     }
@@ -342,6 +354,7 @@ static void send_queries(struct core *core, struct ack *ack)
         return;
     }
     ack->queried_up_to = 0;
+    ack->passes_count++;
     ack->query_boot_ms = core->now.boot_ms + ack->query_again_ms;
     ack->query_again_ms =
         (uint32_t)backoff_next_ms(ack->query_again_ms, QUERY_AGAIN_MIN_MS, QUERY_AGAIN_MAX_MS);

@@ -237,6 +237,7 @@ static void transmit(struct core *core, struct commit *commit)
     struct wire_commit message = message_of(core, commit);
     buf_auto_t payload = BUF_INIT;
     uint64_t hops[HOPS_MAX];
+    bool follows_pages = false;
     for (size_t i = 0; i < commit->list.count; i++) {
         if ((commit->waiting & 1u << i) == 0)
             continue;
@@ -245,13 +246,16 @@ static void transmit(struct core *core, struct commit *commit)
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
         const struct bytes bytes = {payload.data, payload.size_bytes};
+        follows_pages |=
+            bytes.size_bytes > DATAGRAM_BYTES_MAX && peer_lacks_state(core, message.target);
         for (size_t k =
                  coordinator_next_hops(core, message.target, commit->sends_count, bytes, hops);
              k > 0; k--)
             datagram_outbox_add(core, hops[k - 1], bytes);
     }
     const uint32_t doublings = is_impatient(core, commit) ? 0 : commit->sends_count;
-    uint64_t delay_ms = backoff_ms(doublings + 1, RESEND_MIN_MS, RESEND_MAX_MS);
+    uint64_t delay_ms =
+        follows_pages ? RESEND_MAX_MS : backoff_ms(doublings + 1, RESEND_MIN_MS, RESEND_MAX_MS);
     if (payload.size_bytes > DATAGRAM_BYTES_MAX)
         delay_ms *= STREAM_RESEND_FACTOR;
     commit->sends_count++;
@@ -370,7 +374,8 @@ void commits_settle(struct core *core)
     size_t kept_count = 0;
     coordinator_note_absences(core);
     majority_settle(core);
-    if (majority_rejects_writes(core))
+    if (majority_rejects_writes(core) ||
+        (core->transfer.is_behind && core->now.boot_ms < commits->doubt_boot_ms))
         commits->doubt_boot_ms = core->now.boot_ms + CATCH_UP_MS;
     announcements_settle(core, resume_deletion);
     for (size_t i = 0; i < commits->count; i++)

@@ -3,17 +3,60 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/core/store/sync/exchange.h"
+#include "store/archive.h"
+
+/* More records than fit in a response, so that a peer that has more reports it. */
+#define WANTED_MAX 1024
 
 struct comparison {
-    struct response response;
+    struct store *store;
+    struct buf *stream;
+    size_t sent_bytes, bytes_max;
+    struct wire_digest end; /* Follows the records of a page or a truncated response. */
     struct items wanted;
 };
+
+void compare_put_reply(const struct store *store, struct wire_digest digest, struct buf *out)
+{
+    uint64_t buckets[STORE_BUCKETS_COUNT];
+    digest.root = store_digest(store, buckets);
+    digest.buckets = buckets;
+    digest.buckets_count = STORE_BUCKETS_COUNT;
+    digest.archive = store_archive_hash(store);
+    digest.reply = true;
+    digest.busy = store->transfer != NULL;
+    wire_put_digest(out, &digest);
+}
+
+/* A page has no gaps. Other responses skip a large object, so that it does not delay small ones. */
+static bool is_finished(const struct comparison *comparison)
+{
+    return comparison->end.more &&
+           (comparison->end.page != 0 || comparison->sent_bytes >= comparison->bytes_max / 2);
+}
+
+static void send_item(struct comparison *comparison, const struct item *item)
+{
+    const size_t before_bytes = comparison->stream->size_bytes;
+    const bool must_fit = comparison->end.page == 0 || comparison->sent_bytes > 0;
+    if (must_fit && comparison->sent_bytes + items_object_bytes(comparison->store, item) >
+                        comparison->bytes_max) {
+        comparison->end.more = true;
+        comparison->end.next = item->key_hash;
+        return;
+    }
+    const struct store_change change = {.record = item->record};
+    store_put_record(comparison->store, &change, comparison->stream);
+    comparison->sent_bytes += comparison->stream->size_bytes - before_bytes;
+    comparison->store->stats.records_sent++;
+}
 
 static void want(struct comparison *comparison, const struct item *item)
 {
     struct items *wanted = &comparison->wanted;
-    if (wanted->count == WIRE_WANT_KEY_HASHES_COUNT_MAX)
+    if (wanted->count == WANTED_MAX || comparison->store->transfer != NULL)
         return;
     MEM_GROW(wanted->items, wanted->count, wanted->capacity);
     wanted->items[wanted->count++] = *item;
@@ -39,8 +82,7 @@ static const struct item *newest(struct span span)
 }
 
 /* Decides whether to send or request the records of one key hash. */
-static void compare_key(struct comparison *comparison, struct span ours, struct span theirs,
-                        struct items *to_send)
+static void compare_key(struct comparison *comparison, struct span ours, struct span theirs)
 {
     const struct item *our_newest = newest(ours), *their_newest = newest(theirs);
     if (our_newest == NULL) {
@@ -56,20 +98,18 @@ static void compare_key(struct comparison *comparison, struct span ours, struct 
     for (size_t i = 0; i < ours.count; i++) {
         if (their_newest == NULL && !ours.items[i].counted)
             continue;
-        MEM_GROW(to_send->items, to_send->count, to_send->capacity);
-        to_send->items[to_send->count++] = ours.items[i];
+        send_item(comparison, &ours.items[i]);
     }
 }
 
-/* Merges both lists by key hash and sends what the peer lacks, oldest first. */
+/* Merges both lists by key hash and sends what the peer lacks. */
 static void compare_lists(struct comparison *comparison, struct items *ours,
                           const struct item *theirs, size_t theirs_count)
 {
-    struct items to_send = {.items = NULL};
     if (ours->count > 0)
         qsort(ours->items, ours->count, sizeof(*ours->items), item_by_key_hash);
     size_t i = 0, k = 0;
-    while (i < ours->count || k < theirs_count) {
+    while ((i < ours->count || k < theirs_count) && !is_finished(comparison)) {
         uint64_t hash =
             k == theirs_count || (i < ours->count && ours->items[i].key_hash < theirs[k].key_hash)
                 ? ours->items[i].key_hash
@@ -79,16 +119,10 @@ static void compare_lists(struct comparison *comparison, struct items *ours,
             i_end++;
         while (k_end < theirs_count && theirs[k_end].key_hash == hash)
             k_end++;
-        compare_key(comparison, span_of(ours->items, i, i_end), span_of(theirs, k, k_end),
-                    &to_send);
+        compare_key(comparison, span_of(ours->items, i, i_end), span_of(theirs, k, k_end));
         i = i_end;
         k = k_end;
     }
-    if (to_send.count > 0)
-        qsort(to_send.items, to_send.count, sizeof(*to_send.items), item_by_age);
-    for (i = 0; i < to_send.count; i++)
-        response_put(&comparison->response, &to_send.items[i]);
-    mem_free(to_send.items);
 }
 
 static struct item *sorted_summaries(const struct wire_summary *summaries, size_t count)
@@ -114,74 +148,67 @@ static void put_wanted(struct comparison *comparison)
     message.key_hashes_count = wanted->count;
     for (size_t i = 0; i < wanted->count; i++)
         message.key_hashes[i] = wanted->items[i].key_hash;
-    wire_put_want(comparison->response.stream, &message);
+    wire_put_want(comparison->stream, &message);
     mem_free(message.key_hashes);
 }
 
-/* The peer's sorted list, consumed from `at`. */
-struct listed {
-    const struct item *items;
-    size_t count, at;
-};
-
-/* Compares the key hashes up to `last`. With `whole`, it covers all local records from `first`;
- * otherwise only those that the peer listed. Skips the range if the response is full. */
-static void compare_range(struct comparison *comparison, struct listed *listed, uint64_t first,
-                          uint64_t last, bool whole)
-{
-    struct store *store = comparison->response.store;
-    struct items ours = {.items = NULL};
-    size_t at = listed->at, end = at;
-    while (end < listed->count && listed->items[end].key_hash <= last)
-        end++;
-    listed->at = end;
-    if (comparison->response.truncated)
-        return;
-    if (whole)
-        items_collect(store, first, last, &ours);
-    for (size_t i = at; i < end && !whole; i++)
-        if (i == at || listed->items[i].key_hash != listed->items[i - 1].key_hash)
-            items_collect(store, listed->items[i].key_hash, listed->items[i].key_hash, &ours);
-    compare_lists(comparison, &ours, listed->items + at, end - at);
-    mem_free(ours.items);
-}
-
-static void comparison_end(struct comparison *comparison, struct item *theirs)
+static void comparison_end(struct comparison *comparison)
 {
     put_wanted(comparison);
-    response_end(&comparison->response);
+    if (comparison->end.more || comparison->end.page != 0)
+        compare_put_reply(comparison->store, comparison->end, comparison->stream);
     mem_free(comparison->wanted.items);
-    mem_free(theirs);
+}
+
+static struct sync_scope listed_scope(const struct wire_summaries *summaries)
+{
+    struct sync_scope scope = sync_scope_of(summaries->buckets);
+    for (size_t i = 0, at = 0; i < STORE_BUCKETS_COUNT && at < summaries->leaves_count; i++)
+        if (scope.leaves[i] != 0)
+            scope.leaves[i] = summaries->leaves[at++];
+    scope.first = summaries->first;
+    if (summaries->end != 0)
+        scope.last = summaries->end - 1;
+    return scope;
 }
 
 void compare_summaries(struct store *store, const struct wire_summaries *summaries,
                        struct buf *stream)
 {
-    struct comparison comparison = {.response = response_begin(store, stream)};
-    struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
-    struct listed listed = {.items = theirs, .count = summaries->items_count};
-    for (uint32_t bucket = 0; bucket < STORE_BUCKETS_COUNT; bucket++)
-        compare_range(&comparison, &listed, items_bucket_first(bucket), items_bucket_last(bucket),
-                      (summaries->buckets >> bucket & 1) != 0);
-    comparison_end(&comparison, theirs);
+    struct comparison comparison = {
+        .store = store,
+        .stream = stream,
+        .bytes_max =
+            max_u64(STORE_RESPONSE_BYTES_MAX, min_u64(summaries->page_bytes, STORE_PAGE_BYTES_MAX)),
+        .end = {.page = summaries->page}};
+    const struct sync_scope scope = listed_scope(summaries);
+    MEM_AUTO struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
+    struct sync_range range = {.next_leaf = 0};
+    struct items ours = {.items = NULL};
+    size_t end = 0;
+    while (!is_finished(&comparison) && sync_scope_next(&scope, &range)) {
+        size_t at = end;
+        for (; end < summaries->items_count && theirs[end].key_hash <= range.last; end++)
+            at += theirs[end].key_hash < range.first;
+        ours.count = 0;
+        items_collect(store, range.first, range.last, &ours);
+        compare_lists(&comparison, &ours, theirs + at, end - at);
+    }
+    comparison_end(&comparison);
+    mem_free(ours.items);
 }
 
-void compare_leaf_summaries(struct store *store, const struct wire_leaf_summaries *summaries,
-                            struct buf *stream)
+void compare_want(struct store *store, const struct wire_want *message, struct buf *stream)
 {
-    struct comparison comparison = {.response = response_begin(store, stream)};
-    struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
-    struct listed listed = {.items = theirs, .count = summaries->items_count};
-    uint64_t next = 0; /* The first key hash not yet compared. */
-    for (size_t i = 0; i < summaries->leaves_count; i++) {
-        uint64_t first = items_leaf_first(summaries->leaves[i]);
-        if (i > 0 && summaries->leaves[i] <= summaries->leaves[i - 1])
-            break; /* The leaves are not sorted, so ignore the remaining ones. */
-        if (first > next)
-            compare_range(&comparison, &listed, next, first - 1, false);
-        compare_range(&comparison, &listed, first, items_leaf_last(summaries->leaves[i]), true);
-        next = items_leaf_last(summaries->leaves[i]) + 1;
+    struct comparison comparison = {
+        .store = store, .stream = stream, .bytes_max = STORE_RESPONSE_BYTES_MAX};
+    struct items found = {.items = NULL};
+    for (size_t i = 0; i < message->key_hashes_count && !is_finished(&comparison); i++) {
+        found.count = 0;
+        items_collect(store, message->key_hashes[i], message->key_hashes[i], &found);
+        for (size_t k = 0; k < found.count; k++)
+            send_item(&comparison, &found.items[k]);
     }
-    compare_range(&comparison, &listed, next, UINT64_MAX, false);
-    comparison_end(&comparison, theirs);
+    comparison_end(&comparison);
+    mem_free(found.items);
 }

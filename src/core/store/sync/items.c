@@ -90,14 +90,10 @@ void items_collect(const struct store *store, uint64_t first, uint64_t last, str
     }
 }
 
-uint64_t items_bucket_first(uint32_t bucket)
+size_t items_object_bytes(const struct store *store, const struct item *item)
 {
-    return (uint64_t)bucket << 58;
-}
-
-uint64_t items_bucket_last(uint32_t bucket)
-{
-    return items_bucket_first(bucket) | (UINT64_MAX >> 6);
+    const bool is_object = (item->record & RECORD_IS_ENTRY) != 0;
+    return is_object ? entry_at(store, (uint32_t)item->record)->head->encoded_bytes : 0;
 }
 
 uint64_t items_leaf_first(uint32_t leaf)

@@ -17,12 +17,12 @@ struct items {
 
 uint64_t items_leaf_first(uint32_t leaf);
 uint64_t items_leaf_last(uint32_t leaf);
-uint64_t items_bucket_first(uint32_t bucket);
-uint64_t items_bucket_last(uint32_t bucket);
 /* Appends all records whose key hash is in [first, last], including tombstones outside the
  * digest. */
 void items_collect(const struct store *store, uint64_t first, uint64_t last, struct items *items);
 
+/* Returns the encoded size of an object without reading it, and 0 for other records. */
+size_t items_object_bytes(const struct store *store, const struct item *item);
 /* Gets the item for a `store_change.record`. Returns false if there is none. */
 bool items_of(const struct store *store, uint64_t record, struct item *ret_item);
 

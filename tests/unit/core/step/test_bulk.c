@@ -5,12 +5,15 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "shoal/volume_moves.h"
+#include "store/sync.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define OBJECTS_COUNT     10000
 #define ASSIGNMENTS_COUNT 100000
 
 static struct cluster c;
+static uint64_t filled_bytes;
 
 static void flush(size_t peer, struct buf *payload)
 {
@@ -19,6 +22,7 @@ static void flush(size_t peer, struct buf *payload)
                                  .node = 0x9000,
                                  .address = {.ip = {[15] = 99}, .port = 1},
                                  .payload = {payload->data, payload->size_bytes}});
+    filled_bytes += payload->size_bytes;
     buf_clear(payload);
 }
 
@@ -75,6 +79,7 @@ static uint64_t bytes_sent(void)
 
 static void start(size_t count)
 {
+    filled_bytes = 0;
     cluster_init(&c, count, 1000);
     cluster_start(&c, 0);
 }
@@ -98,13 +103,12 @@ START_TEST(a_new_node_synchronizes_quickly)
     core_stats(c.peers[1].core, &stats);
     ck_assert_uint_eq(stats.objects, OBJECTS_COUNT);
     ck_assert_uint_eq(stats.assignments, ASSIGNMENTS_COUNT);
-    ck_assert_msg(bytes_sent() - before < 40000000, "%llu bytes",
+    ck_assert_msg(bytes_sent() - before < filled_bytes * 12 / 10, "%llu bytes",
                   (unsigned long long)(bytes_sent() - before));
 }
 END_TEST
 
-/* Six peers have the state, but only one at a time sends it: 8 MB from that peer, and 1 MB from
- * each of the others before they stop. Fails if has_other_sync_source() always returns false. */
+/* Six peers have the state, but only one sends it. */
 START_TEST(a_new_node_receives_most_records_once)
 {
     start(7);
@@ -119,7 +123,60 @@ START_TEST(a_new_node_receives_most_records_once)
     uint64_t took_ms = cluster_agree(&c, 10000);
     uint64_t bytes = bytes_sent() - before;
     ck_assert_msg(took_ms <= 3000, "%llu ms", (unsigned long long)took_ms);
-    ck_assert_msg(bytes < 15000000, "%llu bytes", (unsigned long long)bytes);
+    ck_assert_msg(bytes < filled_bytes * 12 / 10, "%llu bytes", (unsigned long long)bytes);
+}
+END_TEST
+
+/* Peer 2 joins, and each of its disk writes takes `disk_ms`. */
+static void join_slowly(uint64_t disk_ms)
+{
+    start(3);
+    cluster_start(&c, 1);
+    fill(0, 5000, 0);
+    cluster_agree(&c, 10000);
+    c.peers[2].disk_extra_ms = disk_ms;
+    cluster_start(&c, 2);
+}
+
+START_TEST(a_transfer_waits_for_the_disk)
+{
+    struct core_stats stats;
+    join_slowly(0);
+    c.peers[2].disk_stuck = true;
+    cluster_run(&c, 30000);
+    core_stats(c.peers[2].core, &stats);
+    ck_assert_uint_lt(stats.records_bytes, 3 * STORE_RESPONSE_BYTES_MAX);
+    c.peers[2].disk_stuck = false;
+    cluster_agree(&c, 3000);
+}
+END_TEST
+
+START_TEST(a_new_node_votes_once_it_has_the_state)
+{
+    join_slowly(1500);
+    const uint64_t start_ms = c.now_ms;
+    while (!core_has_synchronized(c.peers[2].core)) {
+        /* Peer 1 gets its vote together with peer 2. */
+        ck_assert(!core_is_voter(c.peers[1].core) && c.now_ms < start_ms + 60000);
+        cluster_run(&c, 100);
+    }
+    ck_assert_uint_gt(c.now_ms - start_ms, 10000);
+    c.peers[2].disk_extra_ms = 0;
+    cluster_run(&c, 10000);
+    ck_assert(core_is_voter(c.peers[2].core));
+}
+END_TEST
+
+/* Its controllers would otherwise replace the pods whose assignments have not arrived. */
+START_TEST(a_returning_node_is_not_synchronized_during_a_transfer)
+{
+    join_slowly(1000);
+    cluster_kill(&c, 2);
+    c.peers[2].has_object = true;
+    c.peers[2].unsynchronized = false;
+    cluster_start(&c, 2);
+    cluster_run(&c, 8000);
+    ck_assert(core_has_synchronized(c.peers[2].core) && !core_synced(c.peers[2].core));
 }
 END_TEST
 
@@ -273,6 +330,9 @@ int main(void)
     TCase *tcase = tcase_create("bulk");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_test(tcase, a_transfer_waits_for_the_disk);
+    tcase_add_test(tcase, a_new_node_votes_once_it_has_the_state);
+    tcase_add_test(tcase, a_returning_node_is_not_synchronized_during_a_transfer);
     tcase_add_test(tcase, bulk_records_are_not_gossiped);
     tcase_add_test(tcase, a_few_missed_records_are_gossiped);
     tcase_add_test(tcase, hinted_records_are_sent_by_datagram);

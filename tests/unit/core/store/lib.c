@@ -281,6 +281,8 @@ static void deliver(struct store *store, struct instant now, struct bytes in, bo
         }
         count->records++;
     }
+    if (store_transfer_state(store) == STORE_TRANSFER_READY)
+        store_transfer_request(store, response);
     wire_arena_fini(&arena);
 }
 

@@ -42,7 +42,7 @@ START_TEST(syncing_one_change_among_many_is_cheap)
 }
 END_TEST
 
-/* Without `reply` in take_leaves(), the larger store would also send 3 MB of lists. */
+/* Without `busy` in pass_page(), the larger store would also send 3 MB of lists. */
 START_TEST(a_fresh_peer_gets_everything_once)
 {
     fill(a, 10000, 100000);
@@ -50,7 +50,7 @@ START_TEST(a_fresh_peer_gets_everything_once)
     ck_assert(exchange(_i == 0 ? a : b, _i == 0 ? b : a, at_ms(0), &count));
     ck_assert_uint_ge(count.records, 110000);
     ck_assert_uint_le(count.records, 110100);
-    ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
+    ck_assert_uint_le(count.bytes_max, STORE_PAGE_BYTES_MAX + 100000);
     ck_assert(exchange(a, b, at_ms(0), &all)); /* Equal stores send no response. */
     ck_assert_uint_eq(all.datagrams, 1);
     ck_assert_msg(count.bytes < 26000000, "%zu bytes in %zu rounds", count.bytes, count.rounds);
@@ -81,7 +81,7 @@ static void take(struct store *store, const struct wire_message *message)
     struct buf datagram = BUF_INIT, stream = BUF_INIT;
     ck_assert(store_anti_entropy(store, at_ms(0), message, &datagram, &stream));
     ck_assert_uint_le(datagram.size_bytes, DATAGRAM_BYTES_MAX);
-    ck_assert_uint_le(stream.size_bytes, STORE_RESPONSE_BYTES_MAX + 1000000);
+    ck_assert_uint_le(stream.size_bytes, STORE_PAGE_BYTES_MAX + 100000);
     store_validate(store);
     buf_fini(&datagram);
     buf_fini(&stream);
@@ -90,7 +90,7 @@ static void take(struct store *store, const struct wire_message *message)
 START_TEST(malicious_messages_get_bounded_responses)
 {
     static uint64_t sums[STORE_LEAVES_COUNT];
-    uint16_t leaves[] = {5, 7, 7, 3, 4095};
+    uint64_t leaves[] = {5, 0, UINT64_MAX, 1, UINT64_C(1) << 63};
     struct wire_summary items[] = {{.key_hash = UINT64_MAX, .high = 1},
                                    {.key_hash = 0, .high = UINT64_MAX},
                                    {.key_hash = UINT64_C(7) << 52, .high = 3}};
@@ -100,21 +100,23 @@ START_TEST(malicious_messages_get_bounded_responses)
     take(a, &message);
     message.as.leaves_query.buckets = 0;
     take(a, &message);
-    for (int reply = 0; reply < 2; reply++)
-        for (size_t count = 0; count <= STORE_LEAVES_COUNT; count += 64) {
-            message = (struct wire_message){.type = WIRE_MESSAGE_LEAVES,
-                                            .as.leaves = {.buckets = UINT64_MAX,
-                                                          .sums = sums,
-                                                          .sums_count = count,
-                                                          .items_count = reply ? UINT32_MAX : 0,
-                                                          .reply = reply}};
-            take(a, &message);
-        }
-    for (size_t count = 0; count <= 5; count++) {
+    for (size_t count = 0; count <= STORE_LEAVES_COUNT; count += 64) {
         message = (struct wire_message){
-            .type = WIRE_MESSAGE_LEAF_SUMMARIES,
-            .as.leaf_summaries = {
-                .leaves = leaves, .leaves_count = count, .items = items, .items_count = 3}};
+            .type = WIRE_MESSAGE_LEAVES,
+            .as.leaves = {.buckets = UINT64_MAX, .sums = sums, .sums_count = count}};
+        take(a, &message);
+    }
+    for (size_t i = 0; i < 150; i++) {
+        message = (struct wire_message){.type = WIRE_MESSAGE_SUMMARIES,
+                                        .as.summaries = {.buckets = leaves[i / 30],
+                                                         .leaves = leaves,
+                                                         .leaves_count = i % 6,
+                                                         .first = leaves[i % 5],
+                                                         .end = leaves[i / 5 % 5],
+                                                         .page = i % 2,
+                                                         .page_bytes = UINT64_MAX,
+                                                         .items = items,
+                                                         .items_count = 3}};
         take(a, &message);
     }
 }

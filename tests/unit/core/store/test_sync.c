@@ -144,7 +144,7 @@ START_TEST(released_assignments_supersede_older_copies)
 END_TEST
 
 /* Records outside the digest are sent only to peers that have an older version. Otherwise peers
- * would pass them around forever, restarting their expiry each time. Fails if put_summaries() lists
+ * would pass them around forever, restarting their expiry each time. Fails if list_items() lists
  * released assignments, or if compare_key() sends them unprompted. */
 START_TEST(records_outside_the_digest_do_not_spread)
 {
@@ -230,7 +230,7 @@ START_TEST(a_fresh_peer_gets_all_at_once)
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, &count);
     ck_assert_uint_ge(count.records, 10000);
     ck_assert_uint_le(count.records, 10010); /* Almost nothing is sent twice. */
-    ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
+    ck_assert_uint_le(count.bytes_max, count.bytes / 20);
     ck_assert_uint_ge(count.streams, 6);
 }
 END_TEST
@@ -258,6 +258,36 @@ START_TEST(a_full_peer_ends_the_exchange)
     ck_assert_uint_le(count.records, 2200);
     store_validate(full);
     store_free(full);
+}
+END_TEST
+
+/* Fails if every transfer begins at the first key hash. */
+START_TEST(a_full_peer_still_gets_every_update)
+{
+    struct store *full = make_store_with((struct store_config){.node = 9, .objects_max = 100});
+    fill(a, 0, 1000, 1000);
+    fill(full, 0, 112, 1000);
+    struct wire_assignment assignment;
+    for (uint8_t i = 1; i <= 5; i++) {
+        assignment = make_assignment(3, 5, i, i, 9, i);
+        put_assignment(a, 0, &assignment);
+    }
+    for (uint64_t round = 0; round < 50; round++)
+        ck_assert(!exchange(full, a, at_ms(200 * round), NULL));
+    struct store_stats stats;
+    store_stats(full, &stats);
+    ck_assert_uint_eq(stats.assignments, 5);
+    store_free(full);
+}
+END_TEST
+
+START_TEST(objects_larger_than_a_page_are_sent_once)
+{
+    fill(a, 0, 10, 5 * STORE_RESPONSE_BYTES_MAX);
+    fill(b, 10, 10, 5 * STORE_RESPONSE_BYTES_MAX);
+    struct exchange count;
+    exchange_equal(a, b, &count);
+    ck_assert_uint_eq(count.records, 20);
 }
 END_TEST
 
@@ -336,7 +366,7 @@ START_TEST(malicious_messages_get_bounded_responses)
     uint64_t *hashes = MEM_NEW_ARRAY(uint64_t, WIRE_WANT_KEY_HASHES_COUNT_MAX);
     struct wire_summary *items = MEM_NEW_ARRAY(struct wire_summary, WIRE_SUMMARIES_ITEMS_COUNT_MAX);
     uint64_t buckets[STORE_BUCKETS_COUNT] = {0};
-    size_t response_max = STORE_RESPONSE_BYTES_MAX + WIRE_OBJECT_BODY_BYTES_MAX + 700000;
+    size_t response_max = 2 * STORE_RESPONSE_BYTES_MAX;
     struct wire_message message = {.type = WIRE_MESSAGE_DIGEST,
                                    .as.digest = {.root = 5, .buckets = buckets}};
     for (size_t count = 0; count <= STORE_BUCKETS_COUNT; count += 7) {
@@ -413,6 +443,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_fresh_peer_gets_all_at_once, 0, 2);
     tcase_add_test(tcase, two_halves_converge);
     tcase_add_test(tcase, a_full_peer_ends_the_exchange);
+    tcase_add_test(tcase, a_full_peer_still_gets_every_update);
+    tcase_add_test(tcase, objects_larger_than_a_page_are_sent_once);
     tcase_add_loop_test(tcase, random_stores_converge, 0, 20);
     tcase_add_test(tcase, malicious_messages_get_bounded_responses);
     SRunner *runner = srunner_create(suite);

@@ -1,0 +1,166 @@
+/* Passes anti-entropy messages to the store, and paces its transfer (proto/state.md 6.8): one
+ * source, one outstanding page, and no more than the disk has kept up with. */
+#include "base/bytes.h"
+#include "base/minmax.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
+
+/* How long a page may take. A lost page costs only time, but one that is requested twice slows down
+ * a link that is already slow. */
+#define PAGE_PATIENCE_MIN_MS 10000
+#define PAGE_PATIENCE_MAX_MS 60000
+/* A node is behind once a transfer has lasted this long, and for as long after that has failed. */
+#define BEHIND_MS 2000
+/* It is also behind after this many full pages. */
+#define BEHIND_PAGES 4
+
+static void begin_transfer(struct core *core, uint64_t node)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    struct member_view view;
+    transfer->source = node;
+    transfer->full_pages_count = 0;
+    transfer->generation = member_find(core->members, node, &view) ? view.record->generation : 0;
+    transfer->changed_boot_ms = core->now.boot_ms;
+    if (transfer->older_sequence <= core->persisted_sequence)
+        transfer->waiting_boot_ms = core->now.boot_ms;
+}
+
+static void end_transfer(struct core *core, bool has_failed)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    store_transfer_end(core->store);
+    transfer->source = 0;
+    transfer->is_behind = transfer->is_behind && has_failed;
+    transfer->changed_boot_ms = core->now.boot_ms;
+    rounds_hurry(core);
+}
+
+static void note_page(struct core *core, bool is_full)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    transfer->is_behind |= is_full && ++transfer->full_pages_count >= BEHIND_PAGES;
+    transfer->slack_ms = 4 * (core->now.boot_ms - transfer->waiting_boot_ms);
+    transfer->waiting_boot_ms = core->now.boot_ms;
+    if (core->persist_sequence == transfer->settled_sequence)
+        return; /* The page had nothing to write. */
+    transfer->older_sequence = transfer->newer_sequence;
+    transfer->newer_sequence = core->persist_sequence;
+}
+
+static void run_exchange(struct core *core, uint64_t node, const struct address *address,
+                         const struct wire_message *message)
+{
+    buf_auto_t datagram = BUF_INIT, stream = BUF_INIT;
+    const enum store_transfer_state before = store_transfer_state(core->store);
+    (void)store_anti_entropy(core->store, core->now, message, &datagram, &stream);
+    if (datagram.size_bytes > 0)
+        effects_datagram(core->effects, node, address, bytes_of_buf(&datagram));
+    if (stream.size_bytes > 0)
+        effects_stream(core->effects, node, address, bytes_of_buf(&stream));
+    const enum store_transfer_state after = store_transfer_state(core->store);
+    if (after == before)
+        return;
+    if (before == STORE_TRANSFER_NONE)
+        begin_transfer(core, node);
+    if (before == STORE_TRANSFER_WAITING)
+        note_page(core, message->as.digest.more);
+    if (after == STORE_TRANSFER_NONE)
+        end_transfer(core, false);
+    else if (before == STORE_TRANSFER_WAITING && core->lacks_state &&
+             !peer_lacks_state(core, core->node))
+        core->status_unpublished = true; /* The first status would otherwise take seconds. */
+}
+
+static void note_digest(struct core *core, uint64_t node, const struct address *address,
+                        const struct wire_digest *digest)
+{
+    bootstrap_take_reply(core, node, digest);
+    core->differs = digest->root != store_digest(core->store, NULL);
+    core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
+    core->is_joining = core->is_joining && core->differs;
+    digests_note(core, node, !core->differs);
+    if (core->transfer.source == 0 && !bootstrap_lacks_records(core))
+        archive_take_digest(core, node, address, digest);
+}
+
+/* Such a node does not wait for a truncated response, since the rounds until then would overlap. */
+static bool expects_transfer(const struct core *core)
+{
+    struct store_stats store;
+    store_stats(core->store, &store);
+    return core->bootstrap.pending || core->transfer.is_behind ||
+           (!core->synced && store.encoded_bytes > BEHIND_PAGES * STORE_RESPONSE_BYTES_MAX);
+}
+
+void transfers_take(struct core *core, uint64_t node, const struct address *address,
+                    const struct wire_message *message)
+{
+    const struct transfer_pace *transfer = &core->transfer;
+    const bool is_other = transfer->source != 0 && node != transfer->source;
+    if (message->type != WIRE_MESSAGE_DIGEST) {
+        if (!is_other || message->type != WIRE_MESSAGE_LEAVES)
+            run_exchange(core, node, address, message);
+        return;
+    }
+    struct wire_message copy = *message;
+    struct wire_digest *digest = &copy.as.digest;
+    if (core->bootstrap.pending && !digest->reply)
+        return; /* Only a reply proves that the peer is synchronized. */
+    digest->more |= digest->page == 0 && expects_transfer(core);
+    if (!is_other)
+        run_exchange(core, node, address, &copy);
+    note_digest(core, node, address, digest);
+}
+
+void transfers_stream_failed(struct core *core, uint64_t node)
+{
+    if (node != 0 && node == core->transfer.source)
+        end_transfer(core, true);
+}
+
+static uint64_t page_patience_ms(const struct transfer_pace *transfer)
+{
+    return min_u64(PAGE_PATIENCE_MIN_MS + transfer->slack_ms, PAGE_PATIENCE_MAX_MS);
+}
+
+static void continue_transfer(struct core *core)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    struct member_view view;
+    const bool is_ready = store_transfer_state(core->store) == STORE_TRANSFER_READY;
+    if (!member_find(core->members, transfer->source, &view) || !is_live_status(view.status) ||
+        view.record->generation != transfer->generation) {
+        end_transfer(core, true);
+    } else if (is_ready && transfer->older_sequence <= core->persisted_sequence) {
+        buf_auto_t request = BUF_INIT;
+        const struct address address = swim_address_of(&view.record->address);
+        store_transfer_request(core->store, &request);
+        effects_stream(core->effects, view.node, &address, bytes_of_buf(&request));
+        transfer->waiting_boot_ms = core->now.boot_ms;
+    } else if (core->now.boot_ms >= transfer->waiting_boot_ms + page_patience_ms(transfer)) {
+        /* If the disk is at fault, ordinary exchanges keep the node as current as they can. */
+        if (!is_ready)
+            transfer->slack_ms = page_patience_ms(transfer);
+        end_transfer(core, !is_ready);
+    }
+}
+
+void transfers_settle(struct core *core)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    if (core->now.boot_ms >= transfer->changed_boot_ms + BEHIND_MS)
+        transfer->is_behind = transfer->source != 0;
+    if (transfer->source != 0)
+        continue_transfer(core);
+    transfer->settled_sequence = core->persist_sequence;
+    const bool lacks_state = transfer->is_behind || core->bootstrap.pending ||
+                             core->bootstrap.sequence > core->persisted_sequence;
+    if (lacks_state == core->lacks_state)
+        return;
+    core->lacks_state = lacks_state;
+    if (!lacks_state && !peer_lacks_state(core, core->node))
+        return; /* The join was over before the first status. */
+    core->status_unpublished = true;
+    rounds_hurry(core); /* Peers withhold large records until they see the new status. */
+}
