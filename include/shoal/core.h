@@ -471,7 +471,7 @@ const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY
 /* Returns false to stop. */
 typedef bool (*core_assignment_visit)(void *context, const struct wire_assignment *assignment);
 /* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
- * O(workloads). */
+ * O(log n + their pods). */
 void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
                                   const char *pod_name, core_assignment_visit visit, void *context);
 const struct wire_assignment *core_assignment_of_pod(const struct core *core,

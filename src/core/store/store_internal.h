@@ -107,6 +107,7 @@ struct record {
     bool tombstone : 1; /* Released or expired: hidden and not in the digest. */
     /* The assignment keeps its slot even if its node is stale (`store_await_assignment`). */
     bool awaited : 1;
+    bool passive : 1; /* See store/pods.h. */
     /* Index of the workload's reference that `blob` is a delta against, or `REFERENCE_NONE` if
      * `blob` is not compressed. */
     uint8_t reference;
@@ -149,10 +150,13 @@ struct reference {
     uint8_t data[];
 };
 
+enum workload_order { BY_NAMESPACE, BY_NAME, WORKLOAD_ORDERS_COUNT };
+
 struct workload {
     uint8_t uid[16];
     uint64_t newest_seq; /* The newest seq of its assignments, including released ones. */
     uint32_t users_count;
+    uint64_t hashes[WORKLOAD_ORDERS_COUNT]; /* See records/names.c. 0 until it has had a pod. */
     struct reference *references[REFERENCES_MAX];
 };
 
@@ -232,6 +236,7 @@ struct store {
     struct index declines_by_slot;
     struct index nodes_by_hash; /* By the key hash of the node's status, then ID. */
     struct index workloads_by_uid, timers_by_due;
+    struct index workloads_by[WORKLOAD_ORDERS_COUNT]; /* By that hash, then UID. */
     uint32_t statuses_count;
     uint32_t assignments_count, assignments_released_count,
         declines_count; /* `assignments_count` includes released ones. */

@@ -176,6 +176,9 @@ static void check_workloads(const struct store *store, struct recount *recount)
         const struct workload *workload = workload_at(store, id);
         ASSERT(workload->users_count > 0);
         users += workload->users_count;
+        for (size_t by = 0; by < WORKLOAD_ORDERS_COUNT; by++)
+            ASSERT((index_find(&store->workloads_by[by], workload) == id) ==
+                   (workload->hashes[by] != 0));
         for (size_t i = 0; i < REFERENCES_MAX; i++)
             recount->records_bytes +=
                 workload->references[i] != NULL ? workload->references[i]->size_bytes : 0;

@@ -13,6 +13,8 @@ struct incoming {
     bool tombstone;
     /* For a status, `assignments_complete`. For an assignment, the pod has finished. */
     bool complete;
+    bool passive;
+    uint64_t workload_hashes[WORKLOAD_ORDERS_COUNT];
     boot_ms_t due_boot_ms; /* Expiry time, or `BOOT_MS_NEVER`. */
     uint32_t node;         /* Index in the node slab. */
 };

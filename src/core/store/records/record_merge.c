@@ -2,6 +2,7 @@
  * The newest (generation, seq) wins. Node statuses are in status_merge.c. */
 #include "src/core/store/records/incoming.h"
 
+#include "base/bytes.h"
 #include "base/memory.h"
 
 int incoming_compare(const struct incoming *incoming, uint64_t generation, uint64_t seq)
@@ -146,6 +147,9 @@ enum store_verdict incoming_keep(struct incoming *incoming, uint32_t id, struct 
     record->seq = incoming->seq;
     record->tombstone = incoming->tombstone;
     record->complete = incoming->complete;
+    record->passive = incoming->passive;
+    if (record->kind == RECORD_ASSIGNMENT && !record->tombstone)
+        workload_set_hashes(store, record->workload, incoming->workload_hashes);
     record->awaited = record->awaited && !is_new;
     record_pack(store, record, encoded);
     record_attach(store, id);
@@ -248,6 +252,10 @@ enum store_verdict store_put_assignment(struct store *store, struct instant now,
                                             assignment->state == WIRE_ASSIGNMENT_STATE_FAILED,
                                 .due_boot_ms = released ? now.boot_ms + STORE_TOMBSTONE_KEEP_MS
                                                         : BOOT_MS_NEVER};
+    incoming.passive = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+                       !(assignment->attempt > 0 && assignment->has_requests) &&
+                       bytes_have_prefix(assignment->workload_key, "jobs.batch/");
+    workload_key_hash(assignment->workload_key, incoming.workload_hashes);
     struct buf encoded;
     buf_init(&encoded, 0);
     wire_assignment_encode(assignment, &encoded);

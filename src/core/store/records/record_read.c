@@ -2,7 +2,10 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
+#include "base/minmax.h"
 #include "store/pod_phase.h"
+#include "store/pods.h"
 #include "wire/peek.h"
 
 /* Returns true if the record's node is stale. Finished pods are exempt: they keep their slots
@@ -219,54 +222,49 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
     return &walk->brief;
 }
 
-/* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
- * remain. */
-#define PREFIX_BYTES_MAX 32
-
-static struct bytes workload_key_of(const struct store *store, const struct record *record)
+const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk,
+                                             const char *namespace_name, bool skips_passive)
 {
-    struct wire_peek peek = wire_peek_map(record_tail(store, record));
-    for (uint32_t key; (key = wire_peek_key(&peek)) != 0;) {
-        if (key == 13) /* Keys of message.assignment in proto/gossip.toml. */
-            return wire_peek_bytes(&peek);
-        wire_peek_skip(&peek);
+    const struct store *store = walk->store;
+    const uint64_t hash = workload_name_hash(bytes_of_string(namespace_name), 0);
+    for (uint32_t id; (id = slot_walk_next(walk)) != INDEX_NONE;) {
+        const struct workload *workload = workload_at(store, record_at(store, id)->workload);
+        if (namespace_name[0] != '\0' && workload->hashes[BY_NAMESPACE] != hash) {
+            if ((workload = workload_next(store, BY_NAMESPACE, hash, workload)) == NULL)
+                break;
+            walk->after = NULL;
+            walk_seek(walk, &store->assignments_by_slot,
+                      (struct record_probe){.workload_uid = workload->uid});
+        } else if (!skips_passive || !record_at(store, id)->passive) {
+            return shown(store, id, &walk->assignment);
+        }
     }
-    return (struct bytes){.data = NULL};
+    return NULL;
 }
 
-/* Returns true if a pod with this name could belong to the workload "plural/namespace/name". */
-static bool may_own_pod(struct bytes workload_key, const char *namespace_name, const char *pod_name)
+static bool is_in_namespace(const struct wire_assignment *assignment, const char *namespace_name)
 {
-    size_t namespace_bytes = strlen(namespace_name);
-    const uint8_t *end = workload_key.data + workload_key.size_bytes;
-    const uint8_t *at = workload_key.size_bytes > 0
-                            ? memchr(workload_key.data, '/', workload_key.size_bytes)
-                            : NULL;
-    if (at == NULL || (size_t)(end - at) < namespace_bytes + 2 ||
-        memcmp(at + 1, namespace_name, namespace_bytes) != 0 || at[1 + namespace_bytes] != '/')
-        return false;
-    at += namespace_bytes + 2;
-    size_t size_bytes =
-        (size_t)(end - at) < PREFIX_BYTES_MAX ? (size_t)(end - at) : PREFIX_BYTES_MAX;
-    return pod_name == NULL || strncmp((const char *)at, pod_name, size_bytes) == 0;
+    struct bytes parts[WORKLOAD_ORDERS_COUNT];
+    return workload_key_split(assignment->workload_key, parts) &&
+           bytes_equal_string(parts[BY_NAMESPACE], namespace_name);
 }
 
 void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
                                    const char *pod_name, store_assignment_visit visit,
                                    void *context)
 {
-    struct index_at at = index_first();
-    for (uint32_t number; (number = index_get(&store->workloads_by_uid, at)) != INDEX_NONE;
-         at = index_next(&store->workloads_by_uid, at)) {
-        const uint8_t *uid = workload_at(store, number)->uid;
-        uint32_t first =
-            slot_walk_next(&(struct store_assignments_walk){.store = store, .workload_uid = uid});
-        if (first == INDEX_NONE ||
-            !may_own_pod(workload_key_of(store, record_at(store, first)), namespace_name, pod_name))
-            continue;
-        STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = uid)
-            if (!visit(context, assignment))
-                return;
+    const uint64_t namespace_hash = workload_name_hash(bytes_of_string(namespace_name), 0);
+    const enum workload_order by = pod_name != NULL ? BY_NAME : BY_NAMESPACE;
+    struct bytes prefix = {(const uint8_t *)pod_name,
+                           by == BY_NAME ? min_u64(strlen(pod_name), PREFIX_BYTES_MAX) : 1};
+    for (; prefix.size_bytes > 0; prefix.size_bytes--) {
+        const uint64_t hash =
+            by == BY_NAME ? workload_name_hash(prefix, namespace_hash) : namespace_hash;
+        for (const struct workload *workload = NULL;
+             (workload = workload_next(store, by, hash, workload)) != NULL;)
+            STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
+                if (is_in_namespace(assignment, namespace_name) && !visit(context, assignment))
+                    return;
     }
 }
 
@@ -293,6 +291,14 @@ const struct wire_assignment *store_next_of_node(struct store_assignments_walk *
     const uint32_t id = node_walk_next(walk);
     return id != INDEX_NONE ? record_reader_assignment_transient(walk->store, id, &walk->assignment)
                             : NULL;
+}
+
+const struct wire_assignment *store_next_pod_of_node(struct store_assignments_walk *walk)
+{
+    for (uint32_t id; (id = node_walk_next(walk)) != INDEX_NONE;)
+        if (!record_at(walk->store, id)->passive)
+            return record_reader_assignment_transient(walk->store, id, &walk->assignment);
+    return NULL;
 }
 
 void store_each_workload_of_node(const struct store *store, uint64_t node,

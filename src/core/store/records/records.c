@@ -184,6 +184,7 @@ void records_init(struct store *store)
     index_init_hashed(&store->nodes_by_hash, by_node_hash, &node_hash, store);
     index_init(&store->workloads_by_uid, by_workload_uid, store);
     index_init(&store->timers_by_due, by_due, store);
+    workload_names_init(store);
 }
 
 void records_fini(struct store *store)
@@ -202,10 +203,11 @@ void records_fini(struct store *store)
          at = index_next(&store->workloads_by_uid, at))
         for (size_t i = 0; i < REFERENCES_MAX; i++)
             mem_free(workload_at(store, id)->references[i]);
-    struct index *indexes[] = {&store->records_by_node,     &store->records_by_hash,
-                               &store->assignments_by_slot, &store->declines_by_slot,
-                               &store->nodes_by_hash,       &store->workloads_by_uid,
-                               &store->timers_by_due};
+    struct index *indexes[] = {&store->records_by_node,      &store->records_by_hash,
+                               &store->assignments_by_slot,  &store->declines_by_slot,
+                               &store->nodes_by_hash,        &store->workloads_by_uid,
+                               &store->timers_by_due,        &store->workloads_by[BY_NAMESPACE],
+                               &store->workloads_by[BY_NAME]};
     for (size_t i = 0; i < ARRAY_LENGTH(indexes); i++)
         index_fini(indexes[i]);
     blobs_fini(&store->blobs);
@@ -251,6 +253,7 @@ static void workload_put(struct store *store, uint32_t id)
         return;
     for (size_t i = 0; i < REFERENCES_MAX; i++)
         ASSERT(workload->references[i] == NULL);
+    workload_set_hashes(store, id, NULL);
     index_remove(&store->workloads_by_uid, workload, id);
     slab_remove(&store->workloads, id);
 }

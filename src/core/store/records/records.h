@@ -53,6 +53,26 @@ void record_attach(struct store *store, uint32_t id);
 /* Frees a detached record. Call `record_node_release` afterward. */
 void record_drop(struct store *store, uint32_t id);
 
+/* ---- names.c */
+
+/* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
+ * remain. */
+#define PREFIX_BYTES_MAX 32
+
+void workload_names_init(struct store *store);
+/* Finds the namespace and that prefix in "plural/namespace/name". */
+bool workload_key_split(struct bytes key, struct bytes ret_parts[static WORKLOAD_ORDERS_COUNT]);
+/* Never returns 0. `namespace_hash` is 0 for the name of a namespace. */
+uint64_t workload_name_hash(struct bytes name, uint64_t namespace_hash);
+/* Writes nothing if the key is malformed. */
+void workload_key_hash(struct bytes key, uint64_t ret_hashes[static WORKLOAD_ORDERS_COUNT]);
+/* Adds the workload to the indexes unless it is there, or removes it if `hashes` is NULL. */
+void workload_set_hashes(struct store *store, uint32_t id, const uint64_t *hashes);
+/* Returns the first workload with this hash whose UID is above that of `after`, which may be NULL.
+ */
+const struct workload *workload_next(const struct store *store, enum workload_order by,
+                                     uint64_t hash, const struct workload *after);
+
 /* ---- nodes.c */
 
 static inline uint64_t node_id(const struct node *node)

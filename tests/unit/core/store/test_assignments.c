@@ -4,8 +4,11 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
+#include "base/text.h"
 #include "src/core/store/records/records.h"
 #include "store/loops.h"
+#include "store/pods.h"
 #include "store/revision.h"
 #include "tests/unit/core/store/lib.h"
 
@@ -326,6 +329,38 @@ START_TEST(assignments_are_found_by_pod_name)
 }
 END_TEST
 
+START_TEST(the_indexes_by_name_agree_with_a_scan)
+{
+    char key[64];
+    for (unsigned i = 0; i < 400; i++) {
+        const uint8_t pod = (uint8_t)(1 + i * 7 % 101), workload = (uint8_t)(1 + pod % 37);
+        struct wire_assignment next = make_assignment(2, 5, 1 + i, pod, workload, pod);
+        TEXT_FORMAT(key, "%s/n%d/w%d", workload % 2 ? "jobs.batch" : "pods", workload % 3,
+                    workload);
+        next.workload_key = bytes_of_string(key);
+        next.state = i % 5 == 0   ? WIRE_ASSIGNMENT_STATE_RELEASED
+                     : i % 3 == 0 ? WIRE_ASSIGNMENT_STATE_SUCCEEDED
+                                  : next.state;
+        put_assignment(store, 0, &next);
+        if (i % 150 == 149)
+            store_drop_node(store, 2);
+        struct store_assignments_walk walk = {.store = store};
+        struct names all = {.max = 999}, named = {.max = 999};
+        store_each_assignment_by_name(store, "n1", NULL, take_some, &all);
+        store_each_assignment_by_name(store, "n1", "w13-x", take_some, &named);
+        STORE_ASSIGNMENTS_FOREACH (each, store) {
+            const uint32_t ordinal = each->slot.ordinal, owner = 1 + ordinal % 37;
+            all.count -= owner % 3 == 1;
+            named.count -= owner == 1 || owner == 13;
+            if (owner % 3 == 1 &&
+                (owner % 2 == 0 || each->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED))
+                ck_assert_uint_eq(store_next_pod(&walk, "n1", true)->slot.ordinal, ordinal);
+        }
+        ck_assert(store_next_pod(&walk, "n1", true) == NULL && all.count == 0 && named.count == 0);
+    }
+}
+END_TEST
+
 /* ---- the local node's assignments */
 
 START_TEST(local_assignments_received_from_peers)
@@ -524,6 +559,7 @@ int main(void)
     tcase_add_test(tcase, assignments_raise_the_revision_of_their_workload);
     tcase_add_test(tcase, assignments_are_visited_in_pages);
     tcase_add_test(tcase, assignments_are_found_by_pod_name);
+    tcase_add_test(tcase, the_indexes_by_name_agree_with_a_scan);
     tcase_add_test(tcase, local_assignments_received_from_peers);
     tcase_add_test(tcase, local_assignments_are_persisted_and_erased);
     tcase_add_test(tcase, local_status_received_from_peers);

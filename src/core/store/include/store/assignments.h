@@ -84,7 +84,7 @@ struct store_assignment_cursor {
     uint8_t pod_uid[16];
 };
 /* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
- * NULL selects all workloads. O(workloads). */
+ * NULL selects all workloads. O(log n + their pods). */
 void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
                                    const char *pod_name, store_assignment_visit visit,
                                    void *context);

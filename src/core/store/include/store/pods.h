@@ -1,0 +1,28 @@
+/* Loops that skip assignments without decoding them (docs/adr/0287). See also store/loops.h.
+ *
+ * An assignment is *passive* if it is that of a Job's pod that has succeeded and holds no
+ * resources. */
+#ifndef SHOAL_STORE_PODS_H
+#define SHOAL_STORE_PODS_H
+
+#include "store/loops.h"
+
+/* The assignments of a namespace, or of all if it is "", in the order of STORE_ASSIGNMENTS_FOREACH.
+ * Namespaces are told apart by a hash, so the body must check the name. `after_` may be NULL. */
+#define STORE_PODS_FOREACH(assignment, store_, namespace_name, after_, skips_passive)              \
+    for (struct store_assignments_walk assignment##_walk = {.store = (store_), .after = (after_)}; \
+         !assignment##_walk.position.has_begun;)                                                   \
+        for (const struct wire_assignment *assignment;                                             \
+             (assignment = store_next_pod(&assignment##_walk, namespace_name, skips_passive)) !=   \
+             NULL;)
+
+/* STORE_NODE_ASSIGNMENTS_FOREACH without the passive ones. */
+#define STORE_NODE_PODS_FOREACH(assignment, store_, node_)                                         \
+    STORE_LOOP(assignment, struct store_assignments_walk, store_next_pod_of_node,                  \
+               .store = (store_), .node = (node_))
+
+const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk,
+                                             const char *namespace_name, bool skips_passive);
+const struct wire_assignment *store_next_pod_of_node(struct store_assignments_walk *walk);
+
+#endif
