@@ -12,9 +12,10 @@
 enum { UNDELIVERED, IN_TRANSIT };
 
 /* A new Event waits this long, so that one request carries the Events of a whole pod start. */
-#define DELAY_MS        30
-#define RETRY_MS        500
-#define BATCH_BYTES_MAX ((size_t)256 << 10)
+#define DELAY_MS             30
+#define RETRY_MS             500
+#define BATCH_BYTES_MAX      ((size_t)256 << 10)
+#define BATCH_NAMESPACES_MAX 64
 /* Expired Events are never served, so freeing them is not urgent. */
 #define SWEEP_MS 300000
 /* Every delivery costs both holders a handshake, so the nodes of a larger cluster take turns. */
@@ -120,16 +121,22 @@ static void on_delivered(void *user, const struct exchange_result *result)
     events->delivering[0] = '\0';
     events->deliver_boot_ms = api_now(events->api).boot_ms + (failed ? RETRY_MS : 0);
     events->api->host.wake(events->api->host.context);
-    if (namespace == NULL)
-        return;
-    const struct holders holders = holders_of(events->api, namespace->name);
-    uint64_t duration_ms = api_now(events->api).boot_ms - events->delivering_since_boot_ms;
-    pause_deliveries(events, namespace, &holders,
-                     duration_ms * holders.members_count / CONCURRENT_DELIVERIES);
-    namespace->undelivered = true;
-    TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival)
-        if (entry->mark == IN_TRANSIT)
-            entry->mark = failed ? UNDELIVERED : events->delivering_identity;
+    if (namespace != NULL) {
+        const struct holders holders = holders_of(events->api, namespace->name);
+        uint64_t duration_ms = api_now(events->api).boot_ms - events->delivering_since_boot_ms;
+        pause_deliveries(events, namespace, &holders,
+                         duration_ms * holders.members_count / CONCURRENT_DELIVERIES);
+    }
+    struct event_namespace *sent = NULL;
+    TAILQ_FOREACH (sent, &events->store.namespaces, link) {
+        if (!sent->is_in_transit)
+            continue;
+        sent->is_in_transit = false;
+        sent->undelivered = true;
+        TAILQ_FOREACH (entry, &sent->events.by_arrival, by_arrival)
+            if (entry->mark == IN_TRANSIT)
+                entry->mark = failed ? UNDELIVERED : events->delivering_identity;
+    }
 }
 
 static void send_batch(struct events *events, const char *namespace_name,
@@ -158,50 +165,66 @@ static bool is_delivered(void *context, const struct event_namespace *namespace,
     return entry->mark == holders->identity;
 }
 
-/* Sends the next batch of the namespace's Events. If none is left to send, and this node is not a
+/* Adds the namespace's undelivered Events to the batch. If there are none, and this node is not a
  * holder, frees the namespace. */
-static void deliver(struct events *events, struct event_namespace *namespace)
+static void fill_batch(struct events *events, struct event_namespace *namespace,
+                       struct holders *holders, struct buf *batch)
 {
-    struct holders holders = holders_of(events->api, namespace->name);
+    const boot_ms_t now_boot_ms = api_now(events->api).boot_ms;
     struct text_entry *entry = NULL;
-    buf_auto_t batch = BUF_INIT;
-    bool alone = holders.count == 1;
-    if (namespace->paused_until_boot_ms == 0)
-        pause_deliveries(events, namespace, &holders, random_delay_ms(events, &holders));
-    if (namespace->paused_until_boot_ms > api_now(events->api).boot_ms)
-        return;
-    namespace->undelivered = false;
-    TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
-        if (alone || entry->mark == holders.identity || batch.size_bytes >= BATCH_BYTES_MAX)
-            continue;
-        const struct text_object event = text_entry_object(entry, api_now(events->api).boot_ms);
-        event_record_write(&event, &batch);
-        entry->mark = IN_TRANSIT;
-    }
-    if (batch.size_bytes > 0)
-        send_batch(events, namespace->name, &holders, bytes_of_buf(&batch));
-    else if (!holders.has_self)
-        event_store_drop(&events->store, namespace, is_delivered, &holders);
-}
-
-static void deliver_next(struct events *events)
-{
-    struct event_namespace *namespace = NULL;
-    boot_ms_t now_boot_ms = api_now(events->api).boot_ms, due_boot_ms = BOOT_MS_NEVER;
-    TAILQ_FOREACH (namespace, &events->store.namespaces, link) {
-        if (namespace->undelivered && namespace->paused_until_boot_ms < due_boot_ms)
-            due_boot_ms = namespace->paused_until_boot_ms;
-        if (due_boot_ms <= now_boot_ms)
-            break;
-    }
-    if (namespace == NULL) {
-        events->deliver_boot_ms = due_boot_ms;
-        return;
-    }
     /* Move the namespace to the end, so that a busy one does not delay the others. */
     TAILQ_REMOVE(&events->store.namespaces, namespace, link);
     TAILQ_INSERT_TAIL(&events->store.namespaces, namespace, link);
-    deliver(events, namespace);
+    if (namespace->paused_until_boot_ms == 0)
+        pause_deliveries(events, namespace, holders, random_delay_ms(events, holders));
+    if (namespace->paused_until_boot_ms > now_boot_ms)
+        return;
+    namespace->undelivered = false;
+    TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
+        if (holders->count == 1 || batch->size_bytes >= BATCH_BYTES_MAX)
+            break;
+        if (entry->mark == holders->identity)
+            continue;
+        const struct text_object event = text_entry_object(entry, now_boot_ms);
+        event_record_write(&event, batch);
+        entry->mark = IN_TRANSIT;
+        namespace->is_in_transit = true;
+    }
+    if (!namespace->is_in_transit && !holders->has_self)
+        event_store_drop(&events->store, namespace, is_delivered, holders);
+}
+
+/* Sends one batch. Namespaces with the same holders share it, which saves most of the handshakes
+ * after the failure of a node. */
+static void deliver_next(struct events *events)
+{
+    struct event_namespace *due[BATCH_NAMESPACES_MAX], *each = NULL, *first = NULL;
+    const boot_ms_t now_boot_ms = api_now(events->api).boot_ms;
+    struct holders receivers = {.count = 0};
+    buf_auto_t batch = BUF_INIT;
+    size_t count = 0;
+    events->deliver_boot_ms = BOOT_MS_NEVER;
+    TAILQ_FOREACH (each, &events->store.namespaces, link) {
+        if (each->undelivered && each->paused_until_boot_ms < events->deliver_boot_ms)
+            events->deliver_boot_ms = each->paused_until_boot_ms;
+        if (each->undelivered && each->paused_until_boot_ms <= now_boot_ms)
+            due[count++] = each;
+        if (count == BATCH_NAMESPACES_MAX)
+            break;
+    }
+    for (size_t i = 0; i < count && batch.size_bytes < BATCH_BYTES_MAX &&
+                       receivers.members_count <= UNPACED_MEMBERS_MAX;
+         i++) {
+        const struct holders holders = holders_of(events->api, due[i]->name);
+        if (batch.size_bytes == 0) {
+            first = due[i];
+            receivers = holders;
+        }
+        if (holders.identity == receivers.identity)
+            fill_batch(events, due[i], &receivers, &batch);
+    }
+    if (batch.size_bytes > 0)
+        send_batch(events, first->name, &receivers, bytes_of_buf(&batch));
 }
 
 /* ---- Scheduling */

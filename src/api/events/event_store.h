@@ -20,6 +20,7 @@ struct event_namespace {
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
     struct text_table events;       /* An entry's mark is its delivery state (delivery.c). */
     bool undelivered;               /* Some Events may not have reached their holders. */
+    bool is_in_transit;             /* The current delivery has some of them. */
     boot_ms_t paused_until_boot_ms; /* No delivery begins earlier; 0 before the first one. */
 };
 

@@ -105,6 +105,26 @@ START_TEST(a_paused_namespace_does_not_delay_another)
 }
 END_TEST
 
+START_TEST(namespaces_with_the_same_holders_share_a_delivery)
+{
+    size_t deliveries_count = 0;
+    members_count = 2;
+    self = 0;
+    for (char key[] = "events/a/e"; key[7] <= 'z'; key[7]++)
+        events_keep(rig.api->events, &(struct text_object){.key = key, .text = "{}"}, 0);
+    for (int i = 0; i < 100; i++) {
+        pending_done = NULL;
+        rig.now.boot_ms += 100;
+        events_tick(rig.api);
+        if (pending_done != NULL) /* The first one fails. */
+            pending_done(rig.api->events,
+                         &(struct exchange_result){.failures_count = deliveries_count++ == 0});
+    }
+    ck_assert_uint_eq(deliveries_count, 3); /* Either holder can be the coordinator. */
+    ck_assert_uint_eq(rig.api->events->store.size_bytes, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/event_pacing");
@@ -112,6 +132,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, waits_grow_with_the_cluster, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, a_paused_namespace_does_not_delay_another);
+    tcase_add_test(tcase, namespaces_with_the_same_holders_share_a_delivery);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
