@@ -20,8 +20,9 @@
 #define SCAN_PAUSE_MS     2000
 #define SCAN_PAUSE_MS_MAX 30000
 #define SCAN_PAUSE_FACTOR 10
-/* While nothing changes, each waiting Job lengthens the pause. A scan must still notice that a hold
- * time has passed, so all of them add at most a fraction of the time since the last change. */
+/* While nothing changes, each object lengthens the pause by 1 ms, and a waiting Job by more. A scan
+ * must still notice that a hold time has passed, so all of them add at most a fraction of the time
+ * since the last change. */
 #define QUIET_PAUSE_MS_PER_JOB 20
 #define QUIET_PAUSE_DIVISOR    4
 /* How many consequences of a problem its summary names. */
@@ -114,7 +115,7 @@ static void continue_scan(void *state)
         return;
     }
     const uint64_t quiet_ms =
-        min_u64(QUIET_PAUSE_MS_PER_JOB * list->skipped_count,
+        min_u64(QUIET_PAUSE_MS_PER_JOB * list->skipped_count + list->visited_count,
                 (alerter->scan_boot_ms - alerter->changed_boot_ms) / QUIET_PAUSE_DIVISOR);
     observe(alerter, list);
     problem_scan_free(alerter->scan);

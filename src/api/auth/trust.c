@@ -14,6 +14,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
 #include "model/pod/identity.h"
+#include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/rbac.h"
 #include "src/api/auth/subjects.h"
@@ -176,7 +177,7 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
         struct trust_search search = {api, namespace_name, &found, 0};
         trust_each_workload(api, namespace_name, find_root_workload, &search);
         if (found.size_bytes == 0)
-            STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core))
+            STORE_PODS_FOREACH (assignment, core_store(api->host.core), namespace_name, NULL, false)
                 if (!find_root_pod(&search, assignment))
                     break;
         json_object_set_new(api->root_workloads, namespace_name, json_string(buf_text(&found)));

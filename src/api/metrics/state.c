@@ -63,7 +63,7 @@ static void add_objects(struct scrape *scrape)
         state_samples_add(scrape->samples, scrape->kind,
                           scrape->kind->standalone
                               ? pods_present_unassigned(scrape->api, object)
-                              : present_object(scrape->api, object, scrape->kind));
+                              : present_folded(scrape->api, object, scrape->kind));
     }
 }
 

@@ -8,6 +8,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
+#include "shoal/finished.h"
 #include "shoal/pod_objects.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
@@ -96,6 +97,28 @@ static struct store_assignment_cursor decode_cursor(const struct list_cursor *cu
     return at;
 }
 
+/* A summary needs only the node and the workload of an ordinary pod. */
+static struct presented present_listed(struct pod_listing *listing,
+                                       const struct wire_assignment *assignment,
+                                       const struct model_key *workload)
+{
+    char uid[MODEL_UID_TEXT_BYTES], node[256];
+    const struct model_kind_info *kind = model_kind_info(workload->kind);
+    bool is_brief = listing->cursor->is_summary && !kind->standalone;
+    if (is_brief && assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return no_pod;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        is_brief &= assignment->containers[i].devices.size_bytes == 0;
+    if (!is_brief || assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING || !assignment->ready)
+        return pod_build_assigned(listing, assignment, workload);
+    return (struct presented){
+        .tree = json_pack("{s:{s:o, s:s, s:[{s:s}]}, s:{s:s}}", "metadata", "name",
+                          present_text(assignment->pod_name), "namespace", workload->namespace_name,
+                          "ownerReferences", "uid",
+                          model_uid_format(assignment->slot.workload_uid, uid), "spec", "nodeName",
+                          nodes_name(listing->api, assignment->node, node))};
+}
+
 static bool add_pod(struct pod_listing *listing, const struct wire_assignment *assignment)
 {
     struct model_key key;
@@ -109,7 +132,7 @@ static bool add_pod(struct pod_listing *listing, const struct wire_assignment *a
         lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
         (listing->namespace_name[0] == '\0' ||
          string_equal(key.namespace_name, listing->namespace_name));
-    if (!pass_pod(listing, is_listed ? pod_build_assigned(listing, assignment, &key) : no_pod))
+    if (!pass_pod(listing, is_listed ? present_listed(listing, assignment, &key) : no_pod))
         return false;
     listing->at = pods_cursor_at(assignment);
     listing->is_at_separate = is_separate;
@@ -158,7 +181,8 @@ static bool add_assigned_pods(struct pod_listing *listing)
 {
     const struct store_assignment_cursor at = listing->at = decode_cursor(listing->cursor);
     listing->is_at_separate = strstr(listing->cursor->after, ".s") != NULL;
-    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(listing->api->host.core), .after = &at)
+    STORE_PODS_FOREACH (assignment, core_store(listing->api->host.core), listing->namespace_name,
+                        &at, listing->cursor->is_summary)
         if (!add_pod(listing, assignment))
             return false;
     list_next_part(listing->cursor);
@@ -172,7 +196,8 @@ static bool add_pending_pods(struct pod_listing *listing, const char *prefix)
     CORE_OBJECTS_FOREACH (pod, api->host.core, prefix, .after = cursor->after) {
         const bool is_hidden =
             lost_pods_find_key(api, pod->key) != NULL ||
-            (cursor->omits_pending && core_pod_is_pending(api->host.core, pod->uid)) ||
+            (cursor->is_summary && (core_is_passive(api->host.core, pod->uid) ||
+                                    core_pod_is_pending(api->host.core, pod->uid))) ||
             pods_is_assigned(api, pod);
         if (!pass_pod(listing, is_hidden ? no_pod : present_pending(listing, pod)))
             return false;

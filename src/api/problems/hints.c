@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/minmax.h"
 
 #define PLAIN_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:@"
 
@@ -58,7 +59,9 @@ static bool expand(const char *template, size_t size_bytes, const struct hint_na
 {
     for (size_t i = 0; i < size_bytes; i++) {
         if (template[i] != '{') {
-            buf_append_byte(text, (uint8_t)template[i]);
+            const size_t plain_bytes = min_u64(strcspn(template + i, "{"), size_bytes - i);
+            buf_append(text, template + i, plain_bytes);
+            i += plain_bytes - 1;
             continue;
         }
         const struct bytes placeholder = {(const uint8_t *)template + i + 1,

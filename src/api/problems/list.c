@@ -173,14 +173,16 @@ static bool is_composed(const struct problem_scan *scan, const struct finding *f
 static void set_hint(const struct problem_scan *scan, json_t *detail, const struct finding *finding)
 {
     buf_auto_t text = BUF_INIT;
-    hint_render(finding->hint != HINT_NONE ? finding->hint : finding->type->hint,
+    const enum hint hint = finding->hint != HINT_NONE ? finding->hint : finding->type->hint;
+    hint_render(hint,
                 &(struct hint_names){.kind = finding->kind,
                                      .namespace_name = finding->namespace_name,
                                      .name = finding->name,
                                      .pod = finding->pod,
                                      .container = finding->container,
                                      .other = finding->other,
-                                     .is_composed = is_composed(scan, finding)},
+                                     .is_composed = strstr(hint_template(hint), "{edit}") != NULL &&
+                                                    is_composed(scan, finding)},
                 &text);
     json_object_set_new(detail, "hint", json_string(buf_text(&text)));
 }
@@ -289,7 +291,7 @@ static void merge(struct problem_scan *scan, struct problem *problem, const stru
 /* Returns true, after recording the fact, if a limit excludes the finding's problem. */
 static bool is_over_limit(struct problem_scan *scan, const struct finding *finding)
 {
-    const struct problem_list *list = &scan->list;
+    struct problem_list *list = &scan->list;
     struct finding note = {.type = &truncated, .message = "more problems exist than are listed"};
     buf_auto_t prefix = BUF_INIT;
     if (!is_namespaced(finding)) {
@@ -300,7 +302,7 @@ static bool is_over_limit(struct problem_scan *scan, const struct finding *findi
     } else if (list->namespaced_count >= PROBLEMS_OF_NAMESPACES_MAX) {
         note.label = note.name = "namespaces";
         note.hides = "namespace/";
-        note.is_public = true;
+        note.is_public = list->omits_namespaced = true;
     } else if (json_integer_value(json_object_get(list->counts, finding->namespace_name)) >=
                PROBLEMS_PER_NAMESPACE_MAX) {
         note.label = note.namespace_name = finding->namespace_name;
@@ -317,8 +319,9 @@ static bool is_over_limit(struct problem_scan *scan, const struct finding *findi
 bool scan_is_truncated(const struct problem_scan *scan, const char *namespace_name)
 {
     /* Only the note exceeds the limit. */
-    return json_integer_value(json_object_get(scan->list.counts, namespace_name)) >
-           PROBLEMS_PER_NAMESPACE_MAX;
+    return scan->list.omits_namespaced ||
+           json_integer_value(json_object_get(scan->list.counts, namespace_name)) >
+               PROBLEMS_PER_NAMESPACE_MAX;
 }
 
 void scan_add(struct problem_scan *scan, const struct finding *finding)

@@ -71,6 +71,8 @@ void diagnose_ingress(struct problem_scan *scan, const struct store_object *obje
 {
     struct ingress_faults faults;
     char label[MODEL_KEY_TEXT_BYTES_MAX];
+    if (scan_is_truncated(scan, base.namespace_name))
+        return;
     (base.kind->is_custom ? gateway_faults_find : ingress_faults_find)(scan->api, object, &faults);
     TEXT_FORMAT(label, "%s/%s", base.kind->singular, base.name);
     base.label = label;
@@ -101,6 +103,8 @@ static bool is_only_a_name(const struct problem_scan *scan, const struct finding
 void diagnose_service(struct problem_scan *scan, const struct store_object *object,
                       struct finding base)
 {
+    if (scan_is_truncated(scan, base.namespace_name))
+        return;
     json_auto_t *service =
         json_pack("{s:{s:s, s:s}, s:o}", "metadata", "namespace", base.namespace_name, "name",
                   base.name, "status", service_status(scan->api, object));

@@ -39,6 +39,8 @@ struct problem_list {
     struct problem *items;
     size_t count, capacity;
     size_t namespaced_count;
+    bool omits_namespaced; /* It has the note about PROBLEMS_OF_NAMESPACES_MAX. */
+    size_t visited_count;  /* Stored objects. */
     size_t
         skipped_count; /* The Jobs and Pods that needed no diagnosis, mostly because they wait. */
     json_t *indexes;   /* The position of each key in `items`. */

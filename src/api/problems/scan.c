@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/gateway.h"
+#include "shoal/finished.h"
 #include "shoal/quarantine.h"
 
 /* The Services to refresh between two checks of the budget. */
@@ -84,6 +85,13 @@ bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_
            failed_wall_ms + JOB_OUTAGE_MS >= scan->down_wall_ms;
 }
 
+static bool is_known_healthy(const struct core *core, const struct model_kind_info *kind,
+                             const struct store_object *object)
+{
+    return model_kind_is_workload(kind) &&
+           (core_is_passive(core, object->uid) || core_steady_replicas(core, object) >= 0);
+}
+
 static void run_stage(struct problem_scan *scan, const struct stage *stage)
 {
     const struct core *core = scan->api->host.core;
@@ -102,7 +110,8 @@ static void run_stage(struct problem_scan *scan, const struct stage *stage)
         if (!scan_may_continue(scan))
             break;
         TEXT_COPY(scan->after, object->key);
-        if (model_key_parse(object->key, &key))
+        scan->list.visited_count++;
+        if (!is_known_healthy(core, stage->kind, object) && model_key_parse(object->key, &key))
             stage->diagnose(scan, object,
                             (struct finding){.kind = stage->kind,
                                              .namespace_name = key.namespace_name,

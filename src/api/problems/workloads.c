@@ -119,7 +119,8 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
 void diagnose_assignments(struct problem_scan *scan)
 {
     const struct store_assignment_cursor after = scan->assignment;
-    STORE_ASSIGNMENTS_FOREACH (visited, core_store(scan->api->host.core), .after = &after) {
+    STORE_PODS_FOREACH (visited, core_store(scan->api->host.core), scan->namespace_name, &after,
+                        true) {
         const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
         struct model_key key;
         if (!scan_may_continue(scan))
@@ -300,12 +301,10 @@ void diagnose_workload(struct problem_scan *scan, const struct store_object *obj
     char title[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_owner owners[MODEL_OWNERS_MAX];
     if (kind->revision_label != NULL && model_owners_of(object->body, owners) > 0)
-        return; /* The revision of a Deployment. */
-    if (core_job_is_complete(scan->api->host.core, object->uid))
-        return;
+        return; /* A Deployment has adopted it. */
     if (kind->runs_to_completion && try_skip(scan, object, base.namespace_name))
         return;
-    json_auto_t *workload = present_object(scan->api, object, kind);
+    json_auto_t *workload = present_folded(scan->api, object, kind);
     TEXT_FORMAT(title, "%s%s%s/%s", kind->singular, kind->group[0] != '\0' ? "." : "", kind->group,
                 base.name);
     base.label = title;

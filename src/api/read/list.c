@@ -137,7 +137,7 @@ static void put_prepared(struct list_response *list_response, unsigned tag, stru
     const struct view *view = &list_response->view;
     struct api *api = list_response->request->api;
     /* Rows and metadata are much smaller than objects, so a remainder holds more of them. */
-    if (item.text == NULL || view->table || view->partial) {
+    if ((item.text == NULL && !list_response->cursor.is_summary) || view->table || view->partial) {
         conversion_queue_push(list_response->queue, tag, view_tree(view, api, item));
     } else if (tag == TAG_REMAINDER) {
         remainder_add_shared(list_response->remainder, item.text);
@@ -222,7 +222,12 @@ static bool pump(void *state)
     list_response->taken = false;
     if (conversion_queue_is_full(list_response->queue))
         return false;
-    if (!list_response->listed)
+    /* A summary does not match the change log, and is no basis for a watch. */
+    if (!list_response->listed && list_response->cursor.is_summary)
+        list_response->listed =
+            list_each_presented(list_response->request->api, &list_response->path,
+                                &list_response->cursor, put_item, list_response);
+    else if (!list_response->listed)
         list_response->listed =
             snapshot_each(list_response->request->api, &list_response->snapshot,
                           &list_response->path, &list_response->view, &list_response->cursor,
@@ -324,10 +329,12 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         request_suspend(request, sizeof(*list_response),
                         (struct pending){.release = list_response_fini, .produce = pump});
     bool has_revision = (options->continues || options->exact) && options->revision != 0;
-    /* For `shoal status`. Such a list does not match the change log, and is no basis for a watch.
-     */
-    const bool omits_pending = request_flag(request, "omitPending");
-    changes_follow(api, path->kind);
+    const bool is_summary = request_flag(request, "summary") &&
+                            model_kind_is_workload(path->kind) && view_is_plain(view) &&
+                            view->query.labels_count + view->query.fields_count == 0 &&
+                            options->limit == 0 && !options->continues && !options->exact;
+    if (!is_summary)
+        changes_follow(api, path->kind);
     *list_response = (struct list_response){
         .request = request,
         .view = *view,
@@ -336,8 +343,8 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         .limit = options->limit > 0 ? options->limit : UINT64_MAX,
         .snapshot = {.stage = has_revision ? SNAPSHOT_SCANNING : SNAPSHOT_OPENING,
                      .revision = options->revision,
-                     .is_partial = options->continues || omits_pending}};
-    list_response->cursor.omits_pending = omits_pending;
+                     .is_partial = options->continues}};
+    list_response->cursor.is_summary = is_summary;
     list_response->queue =
         conversion_queue_new(request, &list_response->view,
                              (struct conversion_sink){put_converted, resume, list_response});

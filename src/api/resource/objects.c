@@ -5,6 +5,8 @@
 
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/api/backends/backend.h"
 #include "src/api/kinds/implicit.h"
@@ -80,11 +82,33 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
                : NULL;
 }
 
+/* Returns false if a summary needs the whole object. Leaves `*ret_item` alone if it needs none. */
+static bool summarize(struct api *api, const struct store_object *object,
+                      const struct model_kind_info *kind, json_t **ret_item)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct model_key key;
+    if (quarantine_shows_raw(api, object))
+        return false;
+    if (kind->revision_label != NULL && core_is_passive(api->host.core, object->uid))
+        return true;
+    const json_int_t count = core_steady_replicas(api->host.core, object);
+    if (count >= 0 && model_key_parse(object->key, &key))
+        *ret_item =
+            json_pack("{s:{s:s, s:s, s:s}, s:{s:I}, s:{s:I}}", "metadata", "name", key.name,
+                      "namespace", key.namespace_name, "uid", model_uid_format(object->uid, uid),
+                      "spec", "replicas", count, "status", "readyReplicas", count);
+    return *ret_item != NULL;
+}
+
 bool list_present(struct api *api, struct list_cursor *cursor, const struct store_object *object,
                   const struct model_kind_info *kind, list_item add, void *context)
 {
+    json_t *summary = NULL;
     /* The hook of a kind may examine the items that it passes on. */
-    const bool is_added = cursor->take != NULL && api_kind(kind)->each == NULL
+    const bool is_added = cursor->is_summary && summarize(api, object, kind, &summary)
+                              ? add(context, summary)
+                          : cursor->take != NULL && api_kind(kind)->each == NULL
                               ? cursor->take(context, present_reusing(api, object, kind))
                               : add(context, present_object(api, object, kind));
     if (is_added)

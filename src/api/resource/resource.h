@@ -79,7 +79,7 @@ struct list_cursor {
     unsigned part; /* Which source is being listed, if the list combines several; 0 to 9. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     bool takes_outline; /* If true, a pod may lack parts of its spec; see `model_outline_parse`. */
-    bool omits_pending; /* If true, the pods of workloads are listed only if they have a node. */
+    bool is_summary;    /* Only what `shoal status` shows is needed (docs/reference/problems.md). */
     uint64_t position;  /* The place in the change log whose state is listed, or 0. */
     list_take take; /* If it is set, a kind may call it instead of `add`, with the same context. */
 };

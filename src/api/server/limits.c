@@ -97,7 +97,8 @@ bool limits_expired(struct api_connection *connection)
     uint64_t wanted_bytes = queued_bytes(connection) > 0      ? 1
                             : connection->phase == PHASE_BODY ? BODY_BYTES_MIN
                                                               : UINT64_MAX;
-    if (api_now(connection->api).boot_ms < limits_due(connection))
+    const boot_ms_t due_boot_ms = limits_due(connection);
+    if (due_boot_ms == BOOT_MS_NEVER || api_now(connection->api).boot_ms < due_boot_ms)
         return false;
     if (advance_bytes < wanted_bytes)
         return true;

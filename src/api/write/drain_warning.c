@@ -6,6 +6,7 @@
 #include "model/object/harm.h"
 #include "model/object/owner.h"
 #include "model/pod/identity.h"
+#include "shoal/finished.h"
 #include "shoal/stranded_pods.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
@@ -45,7 +46,7 @@ void drain_warn_of_node(struct api_request *request)
 {
     struct api *api = request->api;
     struct drain_check check = {.request = request, .node = api->host.node_name};
-    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), relay_self(api))
+    STORE_NODE_PODS_FOREACH (assignment, core_store(api->host.core), relay_self(api))
         warn_of_pod(&check, assignment->pod_uid);
     for (size_t i = 0; i < 2; i++)
         if (check.stranded_counts[i] > NAMED_PODS_MAX)

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/compare.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -110,25 +111,33 @@ static void show_nodes(struct status *status)
 
 /* ---- Workloads */
 
-/* Returns the pod's node, or "" unless it belongs to the workload and is neither terminating nor
- * failed. */
-static const char *node_of(const json_t *pod, const char *workload_uid)
+/* Returns the nodes of the pods that are neither terminating nor failed, by their owners' UIDs. */
+static json_t *nodes_by_workload(const json_t *pods)
 {
-    bool serves = model_pod_belongs_to(pod, workload_uid) &&
-                  field_at(pod, "metadata.deletionTimestamp") == NULL &&
-                  !string_equal(field_text(pod, "status.phase"), "Failed");
-    return serves ? field_text(pod, "spec.nodeName") : "";
+    json_t *placements = json_object();
+    JSON_ARRAY_FOREACH (pod, pods) {
+        json_t *node = field_at(pod, "spec.nodeName");
+        const char *workload = json_text(
+            json_object_get(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_WORKLOAD));
+        if (json_string_length(node) == 0 || field_at(pod, "metadata.deletionTimestamp") != NULL ||
+            string_equal(field_text(pod, "status.phase"), "Failed"))
+            continue;
+        if (workload[0] != '\0')
+            json_append_to(placements, workload, json_incref(node));
+        JSON_ARRAY_FOREACH (owner, field_at(pod, "metadata.ownerReferences"))
+            if (!string_equal(field_text(owner, "uid"), workload))
+                json_append_to(placements, field_text(owner, "uid"), json_incref(node));
+    }
+    return placements;
 }
 
 /* Appends the workload's pod count per node, such as "m1:2 m2:3". */
-static void describe_placement(const struct status *status, const char *uid, struct buf *text)
+static void describe_placement(const json_t *names, struct buf *text)
 {
-    MEM_AUTO const char **nodes = MEM_NEW_ARRAY(const char *, json_array_size(status->pods) + 1);
+    MEM_AUTO const char **nodes = MEM_NEW_ARRAY(const char *, json_array_size(names) + 1);
     size_t count = 0;
-    JSON_ARRAY_FOREACH (pod, status->pods) {
-        nodes[count] = node_of(pod, uid);
-        count += nodes[count][0] != '\0';
-    }
+    JSON_ARRAY_FOREACH (name, names)
+        nodes[count++] = json_text(name);
     qsort(nodes, count, sizeof(nodes[0]), compare_string_items);
     for (size_t first = 0, i = 1; i <= count; i++)
         if (i == count || !string_equal(nodes[i], nodes[first])) {
@@ -137,14 +146,14 @@ static void describe_placement(const struct status *status, const char *uid, str
         }
 }
 
-static void add_workload(struct status *status, const struct model_kind_info *kind,
+static void add_workload(const json_t *placements, const struct model_kind_info *kind,
                          const json_t *workload, struct table *table)
 {
     buf_auto_t where = BUF_INIT;
     buf_auto_t title = BUF_INIT;
     long long desired = status_desired_count(kind, workload);
     long long ready = status_ready_count(kind, workload);
-    describe_placement(status, field_text(workload, "metadata.uid"), &where);
+    describe_placement(json_object_get(placements, field_text(workload, "metadata.uid")), &where);
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
@@ -171,21 +180,15 @@ static void add_pod(const struct status *status, const json_t *pod, struct table
     table_cell(table, TONE_NONE, "%s", field_text(pod, "spec.nodeName"));
 }
 
-static void add_workloads(struct status *status, const struct model_kind_info *kind,
-                          struct table *table)
-{
-    JSON_ARRAY_FOREACH (workload, json_object_get(status->lists, kind->plural)) {
-        if (!status_is_revision(kind, workload))
-            add_workload(status, kind, workload, table);
-    }
-}
-
 static void show_workloads(struct status *status)
 {
     table_auto_t table = TABLE_INIT;
+    json_auto_t *placements = nodes_by_workload(status->pods);
     TABLE_COLUMNS(&table, "NAMESPACE", "WORKLOAD", "READY", "WHERE");
     for (size_t i = 0; i < STATUS_WORKLOAD_KINDS_COUNT; i++)
-        add_workloads(status, status_kinds[i], &table);
+        JSON_ARRAY_FOREACH (workload, json_object_get(status->lists, status_kinds[i]->plural))
+            if (!status_is_revision(status_kinds[i], workload))
+                add_workload(placements, status_kinds[i], workload, &table);
     JSON_ARRAY_FOREACH (pod, status->pods) {
         if (json_array_size(field_at(pod, "metadata.ownerReferences")) == 0)
             add_pod(status, pod, &table);

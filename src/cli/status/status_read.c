@@ -126,17 +126,18 @@ int status_read(struct status *status, struct client *client, const struct cli_a
     const char *fallback = resource_namespace(arguments);
     const bool needs_all =
         cli_value(arguments, "output") != NULL && !cli_flag(arguments, "problems", false);
+    const char *query = needs_all ? "" : "summary=true&";
     if (read_report(status, client, cli_value(arguments, "namespace"), error) < 0 ||
         (status->namespace_name[0] == '\0' && read_nodes(status, client, error) < 0))
         return -1;
     for (size_t i = 0; i < (needs_all ? STATUS_KINDS_COUNT : STATUS_SHOWN_KINDS_COUNT); i++) {
         json_t *list = NULL;
-        if (read_objects(status, client, status_kinds[i], fallback, "", &list, error) < 0)
+        if (read_objects(status, client, status_kinds[i], fallback,
+                         i < STATUS_WORKLOAD_KINDS_COUNT ? query : "", &list, error) < 0)
             return -1;
         json_object_set_new(status->lists, status_kinds[i]->plural, list);
     }
-    if (read_objects(status, client, &model_kind_pod, fallback,
-                     needs_all ? "" : "omitPending=true&", &status->pods, error) < 0 ||
+    if (read_objects(status, client, &model_kind_pod, fallback, query, &status->pods, error) < 0 ||
         read_queue(status, client, error) < 0)
         return -1;
     take_report(status);

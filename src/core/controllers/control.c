@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "controllers/finished.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/lifecycle/lease_stops.h"
@@ -24,7 +25,7 @@
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
  * quarantine. */
 #define FROZEN_RETRY_MS 5000
-/* After a node fails, its running pods are replaced before its finished ones are examined. */
+/* After a node leaves, its running pods are replaced before its finished ones are examined. */
 #define FINISHED_DELAY_MS 3000
 
 struct control *control_new(const struct control_config *config)
@@ -66,6 +67,7 @@ void control_free(struct control *control)
     retention_take_displaced(control);
     changes_clear(control);
     mem_free(control->changes);
+    mem_free(control->changed_nodes);
     pods_free(control);
     leases_free(control);
     while ((workload = RB_ROOT(&control->names)) != NULL)
@@ -120,12 +122,40 @@ void control_node_changed(struct control *control, const struct store *store, ui
 {
     struct node_change node_change = {.control = control, .now_boot_ms = now_boot_ms};
     store_each_workload_of_node(store, node, schedule_workload, &node_change);
+    bool is_needed = control->finished_count > 0;
+    for (size_t i = 0; i < control->changed_nodes_count; i++)
+        is_needed &= control->changed_nodes[i] != node;
+    if (is_needed) {
+        MEM_GROW(control->changed_nodes, control->changed_nodes_count,
+                 control->changed_nodes_capacity);
+        control->changed_nodes[control->changed_nodes_count++] = node;
+    }
+}
+
+void control_wake_finished(struct control *control, const struct store *store, uint64_t node,
+                           boot_ms_t now_boot_ms)
+{
     if (control->finished_count > 0)
         STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node) {
             struct control_workload *mirror = workload_find(control, assignment->pod_uid);
             if (mirror != NULL && mirror->is_finished)
                 workload_schedule(control, mirror, now_boot_ms + FINISHED_DELAY_MS);
         }
+}
+
+/* Nothing happens to the finished pods of an unreachable node until it is gone for good. */
+static void review_changed_nodes(struct control *control, const struct control_view *view)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < control->changed_nodes_count; i++) {
+        const uint64_t node = control->changed_nodes[i];
+        const enum control_presence presence = node_find(view, node).presence;
+        if (presence == CONTROL_NODE_UNREACHABLE)
+            control->changed_nodes[count++] = node;
+        else if (presence != CONTROL_NODE_PRESENT)
+            control_wake_finished(control, view->store, node, view->now.boot_ms);
+    }
+    control->changed_nodes_count = count;
 }
 
 /* ---- Requests from peers */
@@ -243,6 +273,8 @@ void control_run(struct control *control, const struct control_view *view,
             break;
     }
     queue_run(ctx);
+    if (control->balance.members_changed)
+        review_changed_nodes(control, view);
     balance_run(&ctx);
     if (control->has_orphaned_leases)
         leases_release_orphaned(&ctx);
@@ -309,4 +341,5 @@ void control_validate(const struct control *control, const struct control_view *
     place_allocator_validate(&control->allocator);
     workloads_validate(control);
     pods_validate(control, view);
+    control_validate_steady(control, view);
 }

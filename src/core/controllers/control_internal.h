@@ -60,6 +60,8 @@ struct control {
     struct prng prng;
     struct place_allocator allocator;
     size_t finished_count;
+    uint64_t *changed_nodes; /* Those that may be unreachable, and may have finished pods. */
+    size_t changed_nodes_count, changed_nodes_capacity;
     struct control_with_rules
         with_rules; /* Workloads with required inter-pod rules (candidates/affinity.h). */
     struct control_pods pods, retired_pods; /* Each pod is in one of them. */

@@ -9,6 +9,7 @@
 #include "model/kind.h"
 #include "src/core/service/policy_tenants.h"
 #include "store/loops.h"
+#include "store/pods.h"
 #include "store/quarantine.h"
 
 /* ---- Marking */
@@ -156,7 +157,7 @@ void services_workload_changed(struct services *services, const uint8_t uid[stat
 void services_node_changed(struct services *services, const struct store *store, uint64_t node)
 {
     if (!services->all && !is_idle(services))
-        STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node)
+        STORE_NODE_PODS_FOREACH (assignment, store, node)
             services_assignments_changed(services, assignment->slot.workload_uid);
 }
 

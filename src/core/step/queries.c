@@ -389,7 +389,12 @@ int32_t core_priority(const struct core *core, const char *class_name)
     return control_priority(core->store, class_name).value;
 }
 
-bool core_job_is_complete(const struct core *core, const uint8_t uid[static 16])
+bool core_is_passive(const struct core *core, const uint8_t uid[static 16])
 {
-    return control_job_is_complete(core->control, uid);
+    return !core->config.safe_mode && control_is_passive(core->control, uid);
+}
+
+int64_t core_steady_replicas(const struct core *core, const struct store_object *object)
+{
+    return control_steady_replicas(core->control, core->store, object);
 }

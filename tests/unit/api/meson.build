@@ -49,3 +49,7 @@ test('api/oidc',
   executable('test_api_oidc', 'test_oidc.c', dependencies: [api_test_dep, jwt_dep], c_args: gnu_source), suite: 'unit', timeout: 120)
 test('api/auth_url',
   executable('test_api_auth_url', 'test_auth_url.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
+test('api/cost',
+  executable('test_api_cost', 'test_cost.c', dependencies: api_test_dep, c_args: gnu_source,
+    link_args: '-Wl,--wrap=wire_peek_map,--wrap=wire_assignment_decode,--wrap=store_next_object'),
+  suite: 'unit', timeout: 120)

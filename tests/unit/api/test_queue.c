@@ -103,7 +103,7 @@ START_TEST(the_list_is_short_and_every_job_has_a_position)
     get(PODS);
     ck_assert_uint_eq(items_count(), 13);
     ASSERT_LACKS("position");
-    get(PODS "?omitPending=true");
+    get(PODS "?summary=true");
     ck_assert_uint_eq(items_count(), 1);
 }
 END_TEST

@@ -16,6 +16,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/status/revision_status.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/workload.h"
@@ -38,6 +39,8 @@ static void stop_unwanted(const struct reconcile_context *ctx,
 /* Delay that batches a Job's progress updates. Completion is written at once, because the next
  * pipeline step waits for it. */
 #define PROGRESS_DELAY_MS 200
+/* Longer than any change waits for its reconciliation. */
+#define STEADY_MS_MIN 1000
 /* Cost of visiting one slot, as the number of bytes that could be decoded in the same time. */
 #define SLOT_BYTES 16
 /* Matching one workload's affinity rules costs `attempt_bytes` divided by this. */
@@ -218,6 +221,20 @@ static void schedule_progress_update(const struct reconcile_context *ctx,
     workload->complete = complete;
 }
 
+/* Whatever changes these inputs schedules another reconciliation, which clears the result. One that
+ * is already due soon may follow from a change that this one made. */
+static void note_steady(const struct reconcile_context *ctx, struct control_workload *workload,
+                        struct workload_view *view)
+{
+    if (workload->due_boot_ms <= ctx->view->now.boot_ms + STEADY_MS_MIN || !workload->settled ||
+        !workload->complete || view->adopted.any || view->pods.completed > 0 ||
+        !model_kind_info(workload->controller->kind)->scalable)
+        return;
+    rollout_show(ctx->view, workload, view);
+    workload->is_steady = view->rollout.failure == NULL;
+    workload->ready_count = view->pods.ready;
+}
+
 static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     struct workload_view view;
@@ -254,6 +271,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
     respread_check(ctx, workload);
+    note_steady(ctx, workload, &view);
     ctx->control->run_bytes += candidates.affinity.cost_bytes;
     workload_view_fini(&view);
 }
@@ -292,7 +310,7 @@ static bool has_finished(const struct reconcile_context *ctx,
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     workload->settled = workload->pending != NULL; /* Its workload looks after it. */
-    workload->awaits_capacity = false;
+    workload->awaits_capacity = workload->is_steady = false;
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
     autoscaler_follow_model(ctx, workload);

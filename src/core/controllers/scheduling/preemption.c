@@ -25,6 +25,7 @@
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/workload.h"
+#include "store/pods.h"
 
 /* Delay before preempting, so that nodes with free capacity get the first chance. */
 #define PREEMPT_DELAY_MS 1000
@@ -273,7 +274,7 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
     const struct demand *demand = &preemptor->demand;
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;
-    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, preemptor->ctx->view->store, member->node)
+    STORE_NODE_PODS_FOREACH (assignment, preemptor->ctx->view->store, member->node)
         add_occupant(preemptor, assignment);
     if (mark_obstacles(preemptor, member) == OBSTACLE_ELSEWHERE)
         return false;
@@ -309,7 +310,7 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
         const struct control_member *member = member_of(ctx->view, demand->nodes[i]);
         uint64_t left[PLACE_AMOUNTS_MAX] = {0}, count = demand->traits.is_exclusive ? 1 : SLOTS_MAX;
         preemptor.count = 0;
-        STORE_NODE_ASSIGNMENTS_FOREACH (assignment, ctx->view->store, member->node)
+        STORE_NODE_PODS_FOREACH (assignment, ctx->view->store, member->node)
             add_occupant(&preemptor, assignment);
         take_amounts(&preemptor.demand, &member->record->capacity, left);
         for (size_t j = 0; j < preemptor.demand.count; j++) {

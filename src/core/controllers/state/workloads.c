@@ -63,6 +63,7 @@ struct wire_slot workload_slot(const struct control_workload *workload, uint32_t
 void workload_schedule(struct control *control, struct control_workload *workload,
                        boot_ms_t boot_ms)
 {
+    workload->is_steady = false;
     if (boot_ms >= workload->due_boot_ms)
         return;
     workload_unschedule(control, workload);
@@ -106,8 +107,9 @@ void workload_insert(struct control *control, struct control_workload *workload)
 void workload_set_finished(struct control *control, struct control_workload *workload,
                            bool is_finished)
 {
-    const bool is_placed = !is_finished && (workload->is_placed || workload->occupancy != 0 ||
-                                            workload->controller->keeps_templates);
+    const bool is_placed =
+        !is_finished && workload->slots_count > 0 &&
+        (workload->is_placed || workload->occupancy != 0 || workload->controller->keeps_templates);
     if (is_placed && !workload->is_placed)
         RB_INSERT(control_placed, &control->placed, workload);
     else if (!is_placed && workload->is_placed)

@@ -146,6 +146,8 @@ struct control_workload {
     bool settled;
     /* At the last reconciliation, all pods ran the current template and were available. */
     bool complete;
+    bool is_steady; /* Also, `ready_count` was the desired count, and nothing had failed. */
+    uint32_t ready_count;
     uint64_t template_hash;
     struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
     uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */

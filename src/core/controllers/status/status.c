@@ -1,6 +1,8 @@
 /* Builds the status of a workload, as shown to users. */
 
+#include "base/assert.h"
 #include "base/memory.h"
+#include "controllers/finished.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/workloads.h"
@@ -76,4 +78,33 @@ json_t *control_status(const struct control *control, const struct control_view 
     workload_view_fini(&workload_view);
     version_fini(&version);
     return status;
+}
+
+int64_t control_steady_replicas(const struct control *control, const struct store *store,
+                                const struct store_object *object)
+{
+    const struct control_workload *workload = workload_find(control, object->uid);
+    const bool is_steady = workload != NULL && workload->is_steady &&
+
+                           workload_has_loaded(workload, object) && !store_has_quarantines(store) &&
+                           pending_from(control, workload->uid, 0) == NULL;
+    return is_steady ? (int64_t)workload->ready_count : -1;
+}
+
+void control_validate_steady(const struct control *control, const struct control_view *view)
+{
+    for (const struct control_workload *workload = unfinished_from(control, ""); workload != NULL;
+         workload = unfinished_after(workload)) {
+        const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+        version_auto_t version = {.spec = NULL};
+        struct workload_view fresh;
+        if (object == NULL || control_steady_replicas(control, view->store, object) < 0 ||
+            !version_current(view, workload, &version))
+            continue;
+        workload_view_init(control, view, workload, version.spec, &fresh);
+        rollout_show(view, workload, &fresh);
+        ASSERT(fresh.pods.ready == workload->ready_count && fresh.pods.active == fresh.pods.ready);
+        ASSERT(version.spec->replicas == workload->ready_count && fresh.rollout.failure == NULL);
+        workload_view_fini(&fresh);
+    }
 }

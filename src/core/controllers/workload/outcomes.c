@@ -225,11 +225,12 @@ bool run_is_finished(const struct control_workload *workload)
     return workload->run != NULL && workload->run->progress.result[0] != '\0';
 }
 
-bool control_job_is_complete(const struct control *control, const uint8_t uid[static 16])
+bool control_is_passive(const struct control *control, const uint8_t uid[static 16])
 {
     const struct control_workload *workload = workload_find(control, uid);
-    return workload != NULL && workload->run != NULL &&
-           string_equal(workload->run->progress.result, RESULT_COMPLETE);
+    if (workload == NULL || workload->is_mirror)
+        return workload == NULL || workload->is_finished;
+    return workload->run != NULL && string_equal(workload->run->progress.result, RESULT_COMPLETE);
 }
 
 bool run_ignores_failure(const struct control_workload *workload,

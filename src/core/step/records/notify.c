@@ -6,10 +6,12 @@
 #include "alerts/controller.h"
 #include "base/bytes.h"
 #include "controllers/changes.h"
+#include "controllers/finished.h"
 #include "gateway/controller.h"
 #include "model/kind.h"
 #include "model/object/revision.h"
 #include "src/core/step/records/records.h"
+#include "store/pods.h"
 
 /* Watchers get the last body of a deleted object only if it is at most this large. */
 #define LAST_BODY_BYTES_MAX ((size_t)64 << 10)
@@ -131,6 +133,7 @@ static void notify_visibility(const struct holder *holder, const struct wire_ass
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max)
 {
     struct holder holder = {.core = core, .generation_max = generation_max, .gone = true};
+    control_wake_finished(core->control, core->store, node, core->now.boot_ms);
     STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
         notify_visibility(&holder, assignment);
 }
@@ -139,7 +142,7 @@ void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation
 {
     struct holder holder = {
         .core = core, .generation_max = UINT64_MAX, .lost_generation = lost_generation};
-    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
+    STORE_NODE_PODS_FOREACH (assignment, core->store, node)
         notify_visibility(&holder, assignment);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "controllers/changes.h"
+#include "controllers/finished.h"
 #include "model/kind.h"
 #include "model/object/status_register.h"
 #include "shoal/durability.h"
@@ -239,6 +240,7 @@ static void mark_slot(struct core *core, const struct wire_message *message, boo
 void records_announce_complete(struct core *core)
 {
     records_mark_node(core, core->node);
+    control_wake_finished(core->control, core->store, core->node, core->now.boot_ms);
     core->assignments_complete = true;
     core->assignments_complete_boot_ms = BOOT_MS_NEVER;
     records_publish_status(core);

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/load.h"
 #include "shoal/quotas.h"
+#include "store/count.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define POD_SPEC "containers: [{name: c, image: i}]"
@@ -95,10 +96,10 @@ static unsigned pods_in(size_t peer, enum wire_assignment_state state)
     return counts[state];
 }
 
-static uint64_t reconciles(void)
+static uint64_t reconciles(size_t peer)
 {
     struct core_stats stats;
-    core_stats(c.peers[0].core, &stats);
+    core_stats(c.peers[peer].core, &stats);
     return stats.workload_reconciles;
 }
 
@@ -110,10 +111,10 @@ START_TEST(finished_jobs_are_not_reconciled_for_other_changes)
         finish_job_pods(_i == 0 ? WIRE_ASSIGNMENT_STATE_SUCCEEDED : WIRE_ASSIGNMENT_STATE_FAILED);
     }
     cluster_run(&c, 30000);
-    const uint64_t before = reconciles();
+    const uint64_t before = reconciles(0);
     cluster_kill(&c, 2);
     cluster_run(&c, 20000);
-    ck_assert_uint_eq(reconciles(), before);
+    ck_assert_uint_eq(reconciles(0), before);
 }
 END_TEST
 
@@ -126,10 +127,24 @@ START_TEST(the_mirrors_of_finished_pods_are_not_reconciled_either)
         finish_job_pods(WIRE_ASSIGNMENT_STATE_SUCCEEDED);
     }
     ck_assert_uint_eq(pods_in(0, WIRE_ASSIGNMENT_STATE_SUCCEEDED), 40);
-    const uint64_t before = reconciles();
+    const uint64_t before = reconciles(0);
     cluster_start(&c, 3);
     cluster_run(&c, 20000);
-    ck_assert_uint_eq(reconciles(), before);
+    ck_assert_uint_eq(reconciles(0), before);
+    const struct store *store = core_store(c.peers[3].core);
+    const uint64_t settled = reconciles(3);
+    uint64_t holder = 0;
+    STORE_OBJECTS_FOREACH (mirror, store, "pods/")
+        holder = store_assignment_of_pod(store, mirror->uid)->node;
+    cluster_kill(&c, holder - c.peers[0].node);
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(reconciles(3), settled);
+    ck_assert_uint_eq(store_count_objects(store, "pods/", 99), 10);
+    /* They are deleted once their node is gone for good. */
+    char key[CORE_REMOVAL_KEY_BYTES];
+    cluster_write(&c, 3, CORE_APPLY, core_removal_key(holder, key), "{}", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 20000);
+    ck_assert_uint_lt(store_count_objects(store, "pods/", 99), 10);
 }
 END_TEST
 
