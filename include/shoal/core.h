@@ -509,8 +509,8 @@ const struct services *core_services(struct core *core);
  * EFFECT_SERVICES follows each increase. */
 uint64_t core_routing_sequence(const struct core *core);
 struct number_range core_service_range(const struct core *core);
-/* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is allocated in
- * `arena`. */
+/* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is valid as long
+ * as `arena`, and until the next call. */
 struct policy_result core_network_policies(struct core *core, struct arena *arena);
 /* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason for
  * denial. If `to` is a Service address, replaces it with an endpoint's address. */

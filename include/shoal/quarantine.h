@@ -32,7 +32,7 @@ void core_leave(const struct core *core);
  * object is quarantined, but the crash counts toward blocking the namespace. */
 void core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms);
 /* Like `core_enter`, for work that combines many objects. Blames the most recently written object
- * whose key starts with one of the NULL-terminated `prefixes`. O(matching objects). */
+ * whose key starts with one of the NULL-terminated `prefixes` (`services_newest_object`). */
 void core_enter_newest(const struct core *core, const char *const *prefixes, wall_ms_t wall_ms);
 
 /* Quarantines a version, whether or not this node has it. Call before EVENT_START. Ignores keys of
