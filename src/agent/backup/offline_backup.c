@@ -277,12 +277,29 @@ static bool has_record(struct disk *disk, enum disk_table table, struct bytes ke
     return disk_get(disk, table, key, &value, &ERROR_INIT) == 0;
 }
 
+/* A UID that is not current has its newest version in the history, where it may have been lost. A
+ * version that has dropped its body (proto/state.md 3.5) would then be an empty object. */
+static bool may_become_empty_object(struct bytes earlier_record, struct bytes current_record)
+{
+    struct wire_object earlier, current;
+    struct wire_arena arena;
+    wire_arena_init(&arena, 1); /* Objects have no lists. */
+    const bool result = wire_object_decode(earlier_record, &arena, &earlier) == WIRE_OK &&
+                        !earlier.deleted && earlier.body.size_bytes == 0 &&
+                        wire_object_decode(current_record, &arena, &current) == WIRE_OK &&
+                        memcmp(earlier.uid, current.uid, sizeof(current.uid)) != 0;
+    wire_arena_fini(&arena);
+    return result;
+}
+
 /* An earlier version or tombstone must not take the place of a lost object. */
 static bool drop_history_of_lost(void *context, struct bytes key, struct bytes value)
 {
     const struct repair *repair = context;
     const struct bytes object = {key.data, strnlen((const char *)key.data, key.size_bytes)};
-    if (!has_record(repair->disk, DISK_OBJECTS, object))
+    buf_auto_t current = BUF_INIT;
+    if (disk_get(repair->disk, DISK_OBJECTS, object, &current, &ERROR_INIT) < 0 ||
+        may_become_empty_object(value, bytes_of_buf(&current)))
         disk_batch_delete(repair->changes, DISK_HISTORY, key);
     return true;
 }

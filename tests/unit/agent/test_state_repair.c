@@ -2,6 +2,8 @@
 #include <fcntl.h>
 
 #include "agent/backup.h"
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "disk/salvage.h"
 #include "model/kind.h"
@@ -189,6 +191,48 @@ START_TEST(a_lost_ban_is_restored_from_its_copy)
 }
 END_TEST
 
+/* "o" is current. The newest version of the UID 2 is lost, and "o\0a" must not take its place. */
+START_TEST(a_version_without_its_body_does_not_become_the_newest)
+{
+    static const struct {
+        const char *key, *body;
+        uint8_t uid;
+        bool deleted, is_kept;
+    } versions[] = {{"o", "{}", 1, false, true},
+                    {"o\0a", "", 2, false, false},
+                    {"o\0b", "", 1, false, true},
+                    {"o\0c", "", 3, true, true},
+                    {"o\0d", "{}", 4, false, true}};
+    buf_auto_t value = BUF_INIT;
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    put_text(batch, DISK_META, "lost/history", "o");
+    for (size_t i = 0; i < ARRAY_LENGTH(versions); i++) {
+        const struct wire_object object = {.key = text_bytes("o"),
+                                           .uid = {versions[i].uid},
+                                           .version = {.hlc = 10 - i, .node = 1},
+                                           .generation = 1,
+                                           .deleted = versions[i].deleted,
+                                           .body = text_bytes(versions[i].body)};
+        const struct bytes key = {(const uint8_t *)versions[i].key, i == 0 ? 1 : 3};
+        buf_clear(&value);
+        wire_object_encode(&object, &value);
+        disk_batch_put(batch, i == 0 ? DISK_OBJECTS : DISK_HISTORY, key, bytes_of_buf(&value));
+    }
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    disk_batch_free(batch);
+    disk_close(disk);
+    ck_assert_int_eq(repair(true, "Repaired"), 0);
+    disk = fixture_open();
+    for (size_t i = 1; i < ARRAY_LENGTH(versions); i++) {
+        const struct bytes key = {(const uint8_t *)versions[i].key, 3};
+        ck_assert_int_eq(disk_get(disk, DISK_HISTORY, key, &value, &fixture_error) == 0,
+                         versions[i].is_kept);
+    }
+    disk_close(disk);
+}
+END_TEST
+
 START_TEST(a_raised_format_number_is_repaired)
 {
     buf_auto_t file = BUF_INIT;
@@ -217,6 +261,7 @@ int main(void)
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
+    tcase_add_test(cases, a_version_without_its_body_does_not_become_the_newest);
     tcase_add_loop_test(cases, a_raised_format_number_is_repaired, 0, 4);
     return fixture_run(cases, "agent/state_repair");
 }
