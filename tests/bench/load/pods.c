@@ -176,6 +176,14 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
     return false;
 }
 
+__typeof__(podnet_allow_metadata) __wrap_podnet_allow_metadata;
+
+int __wrap_podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowed,
+                                 struct error *error)
+{
+    return 0;
+}
+
 /* Services, DNS, floating addresses and metering are disabled too. */
 void __wrap_floating_open(struct agent *agent);
 void __wrap_services_open(struct agent *agent);
