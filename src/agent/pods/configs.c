@@ -1,5 +1,6 @@
 #include "src/agent/pods/configs.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -388,11 +389,13 @@ static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *p
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(pod->uid, id);
     int pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    pod->configs_failed = pod_fd < 0 && errno != ENOENT;
     if (pod_fd < 0)
         return;
-    pod->configs_failed = configs_read_description(pod_fd, &text) &&
-                          update_pod(agent, pod_fd, pod, &text, &error) < 0;
-    if (pod->configs_failed)
+    const bool is_read = configs_read_description(pod_fd, &text);
+    pod->configs_failed = is_read ? update_pod(agent, pod_fd, pod, &text, &error) < 0
+                                  : faccessat(pod_fd, CONFIGS_DESCRIPTION, F_OK, 0) == 0;
+    if (is_read && pod->configs_failed)
         agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     note_secret_usage(agent, pod);
     close(pod_fd);
