@@ -1,6 +1,7 @@
-/* Keeps the small blocks that jansson frees on the event loop, for the next JSON values. A request
- * builds and frees thousands of them, and glibc caches only seven of each size. The blocks come
- * from malloc(), so any thread may free them, also with free(). */
+/* A slab allocator (Bonwick, USENIX 1994) for the JSON values of the event loop. A request builds
+ * and frees thousands of them. With malloc(), they scatter over the heap as it ages, and every walk
+ * of a tree misses the cache. Other threads allocate with malloc(). Any thread may free any value,
+ * but only through jansson. */
 #ifndef SHOAL_AGENT_JSON_POOL_H
 #define SHOAL_AGENT_JSON_POOL_H
 
@@ -8,8 +9,8 @@
 
 /* Gives the calling thread the pool. Call it once, before other threads use jansson. */
 void json_pool_install(void);
-/* Frees the kept blocks, which take less than 5 MiB, and returns their number. Only the thread
- * that has the pool may call it. */
+/* Returns the empty slabs to the kernel. The result is their size in bytes. Only the thread that
+ * has the pool may call it. */
 size_t json_pool_drain(void);
 
 #endif

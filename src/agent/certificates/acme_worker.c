@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "http/client.h"
 #include "model/encoding/json_slice.h"
@@ -141,7 +142,7 @@ static int run_acme_worker(struct worker_task *task, struct error *error)
     struct https *https = task->state;
     acme_call(&https->step, &acme_openssl,
               &(struct acme_transport){.context = https, .send = send_request, .now = read_clock});
-    MEM_AUTO char *text = json_dumps(https->step.object, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(https->step.object, JSON_COMPACT);
     return worker_send(&task->channel, 1, text, text != NULL ? strlen(text) : 0, error);
 }
 
@@ -188,7 +189,7 @@ int acme_worker_call(struct acme_step *step, wall_ms_t now_wall_ms, uint64_t dur
     struct worker_process worker = {.pid = 0};
     struct bytes outcome;
     buf_auto_t request = BUF_INIT;
-    MEM_AUTO char *object = json_dumps(step->object, JSON_COMPACT);
+    MEM_AUTO char *object = json_dump_text(step->object, JSON_COMPACT);
     buf_append(&request, &head, sizeof(head));
     worker_put_string(&request, object);
     for (size_t i = 0; i < ARRAY_LENGTH(strings); i++)

@@ -9,6 +9,7 @@
 #include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dns/update.h"
@@ -55,7 +56,7 @@ static int call_hook(const struct record_change *change, struct error *error)
     }
     json_auto_t *record = json_pack("{s:o, s:s}", "fqdn", json_sprintf("%s.", change->name),
                                     "value", buf_text(&change->value));
-    MEM_AUTO char *body = json_dumps(record, JSON_COMPACT);
+    MEM_AUTO char *body = json_dump_text(record, JSON_COMPACT);
     const struct http_request request = {.url = &url,
                                          .headers = buf_text(&headers),
                                          .form = body,
@@ -196,7 +197,7 @@ int record_worker_change(const json_t *provider, const struct acme_record *recor
     struct worker_process worker = {.pid = 0};
     struct bytes nothing;
     buf_auto_t request = BUF_INIT;
-    MEM_AUTO char *settings = json_dumps(provider, JSON_COMPACT);
+    MEM_AUTO char *settings = json_dump_text(provider, JSON_COMPACT);
     buf_append(&request, &head, sizeof(head));
     worker_put_string(&request, settings);
     worker_put_string(&request, record->name);

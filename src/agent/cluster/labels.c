@@ -6,6 +6,7 @@
 #include "base/architecture.h"
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -177,7 +178,7 @@ static void save_labels(struct agent *agent, json_t *stored)
 {
     json_decref(agent->cluster->labels);
     agent->cluster->labels = stored;
-    MEM_AUTO char *text = json_dumps(stored, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(stored, JSON_COMPACT);
     state_put_meta(agent, LABELS_KEY, text);
 }
 
@@ -219,7 +220,7 @@ void labels_set(void *context, const json_t *node)
     KUBE_FOREACH (pair, edited->metadata->annotations)
         json_object_set_new(map, pair.key, json_string(pair.value));
     MEM_AUTO char *annotations =
-        json_object_size(map) > 0 ? json_dumps(map, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+        json_object_size(map) > 0 ? json_dump_text(map, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     json_t *gpus = json_object_get(agent->cluster->labels, "gpus");
     save_labels(agent, json_pack("{s:o, s:O*, s:s*, s:O?, s:b}", "labels",
                                  changed_labels(agent, &edited->metadata->labels), "gpus", gpus,

@@ -10,6 +10,7 @@
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
@@ -227,7 +228,7 @@ static void write_object(struct announcement *announcement, const struct loaded_
         image->digest, "node", node, "architecture", ARCHITECTURE);
     if (image->size_bytes > 0)
         json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
-    MEM_AUTO char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct core_request request = {
         .verb = CORE_APPLY, .key = key, .body = {(const uint8_t *)text, strlen(text)}};
@@ -308,7 +309,7 @@ void loaded_adopt(struct agent *agent, const char *name)
     json_auto_t *json =
         json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
     json_object_set_new(json, "metadata", metadata_of(agent, name, key));
-    char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    char *text = json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS);
     KUBE_LOCAL_TREE(partial_object, adopted, json);
     if (text != NULL && adopted->metadata->owner_references.count > 0)
         host_submit(agent,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
@@ -78,7 +79,7 @@ static void record_outcome(const struct mlflow_export *task)
         json_object_set_new(progress, "status",
                             model_mlflow_note(stored->status, sent ? task->run_id : NULL,
                                               error->message, agent_now().wall_ms));
-        MEM_AUTO char *text = json_dumps(progress, JSON_COMPACT | JSON_SORT_KEYS);
+        MEM_AUTO char *text = json_dump_text(progress, JSON_COMPACT | JSON_SORT_KEYS);
         const struct core_request request = {.verb = CORE_APPLY,
                                              .key = task->progress_key,
                                              .body = {(const uint8_t *)text, strlen(text)}};

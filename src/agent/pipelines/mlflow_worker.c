@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -35,7 +36,7 @@ static json_t *call_api(const struct mlflow_client *task, const char *path, cons
     buf_auto_t text = BUF_INIT, response = BUF_INIT;
     struct http_url url;
     struct http_exchange *exchange = NULL;
-    MEM_AUTO char *form = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    MEM_AUTO char *form = body != NULL ? json_dump_text(body, JSON_COMPACT) : NULL;
     json_t *json = NULL;
     buf_printf(&text, "%s/api/2.0/mlflow/%s", task->order.base, path);
     int result = http_url_parse(buf_text(&text), &url, error);

@@ -5,6 +5,7 @@
 #include "api/api.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -120,7 +121,7 @@ static int add_tokens(struct agent *agent, const struct podspec *podspec,
     }
     if (json_object_size(tokens) == 0)
         return 0;
-    MEM_AUTO char *text = json_dumps(tokens, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(tokens, JSON_COMPACT);
     const bool is_secret = driver->spec->service_account_token_in_secrets;
     base64_encode(bytes_of_string(text), &encoded);
     return json_object_set_new(

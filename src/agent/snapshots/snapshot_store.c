@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/volume.h"
@@ -119,7 +120,7 @@ static int write_list(const struct session *session, struct error *error)
                                               (json_int_t)snapshot->size_bytes, "addedBytes",
                                               (json_int_t)snapshot->added_bytes));
     }
-    MEM_AUTO char *text = json_dumps(list, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(list, JSON_COMPACT);
     return volume_snapshots_write_list(session->store->data_dir, session->store->volume,
                                        bytes_of_string(text), error);
 }

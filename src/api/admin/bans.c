@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "src/api/admin/admin.h"
@@ -125,7 +126,7 @@ void bans_put(struct api_request *request)
     TEXT_FORMAT(id, "%016" PRIx64, search.node);
     json_auto_t *json = json_pack("{s:s, s:s, s:s, s:s}", "by", api->host.node_name, "name",
                                   search.name, "node", id, "reason", reason != NULL ? reason : "");
-    char *text = json != NULL ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    char *text = json != NULL ? json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     if (text == NULL || strlen(text) > 4096)
         respond_failure(request, 422, "Invalid", NULL,
                         "the reason is too long or is not valid UTF-8");

@@ -6,6 +6,7 @@
 #include "api/host/node.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/share.h"
@@ -139,7 +140,8 @@ static void submit(struct api_request *request, enum core_verb verb, const char 
                    const json_t *credential, json_t *response)
 {
     char key[ACCESS_KEY_BYTES];
-    char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    char *text =
+        credential != NULL ? json_dump_text(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     struct core_request core_request = {.verb = verb, .key = key};
     if (text != NULL) {
         core_request.body = bytes_of_string(text);

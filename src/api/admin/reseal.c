@@ -4,6 +4,7 @@
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"
@@ -45,7 +46,7 @@ static bool reseal_object(const struct api *api, const struct store_object *obje
         (kind != NULL && kind->writable &&
          object->body.size_bytes + MODEL_RESEAL_BYTES_MAX <= WIRE_OBJECT_BODY_BYTES_MAX))
         model_reseal_mark(json, change);
-    MEM_AUTO char *text = opened ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    MEM_AUTO char *text = opened ? json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     return text != NULL &&
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }

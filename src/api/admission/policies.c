@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -112,7 +113,7 @@ static void audit(const struct admission_chain *chain, const json_t *binding, js
         field_text(request->user_info, "username"), "operation", request->operation, "resource",
         request->resource, "namespace", request->namespace_name, "name", request->name, "dryRun",
         request->dry_run, "failures", failures, "annotations", annotations);
-    MEM_AUTO char *json = json_dumps(record, JSON_COMPACT);
+    MEM_AUTO char *json = json_dump_text(record, JSON_COMPACT);
     buf_auto_t line = BUF_INIT;
     buf_printf(&line, "audit %s", json);
     chain->api->host.log(chain->api->host.context, buf_text(&line));

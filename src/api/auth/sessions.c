@@ -11,6 +11,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -207,7 +208,7 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
 static void store(struct api_request *request, const char *key, const json_t *slot,
                   json_t *response)
 {
-    char *text = json_dumps(slot, JSON_COMPACT | JSON_SORT_KEYS);
+    char *text = json_dump_text(slot, JSON_COMPACT | JSON_SORT_KEYS);
     const struct core_request core_request = {.verb = CORE_APPLY,
                                               .key = key,
                                               .body = bytes_of_string(text),

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/admission/request.h"
@@ -168,7 +169,7 @@ static json_t *follow_selectors(struct api *api, json_t *role, bool is_reversed)
 static void add_new_rules(const json_t *more, json_t *seen, json_t *rules)
 {
     JSON_ARRAY_FOREACH (item, more) {
-        char *text = json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS);
+        char *text = json_dump_text(item, JSON_COMPACT | JSON_SORT_KEYS);
         if (text != NULL && json_object_get(seen, text) == NULL) {
             json_object_set_new(seen, text, json_true());
             json_array_append(rules, item);

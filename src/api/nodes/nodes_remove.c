@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -119,7 +120,7 @@ static void submit_removal(struct api_request *request, json_t *node, uint64_t i
         return;
     }
     json_auto_t *record = json_pack("{s:s, s:s}", "name", name, "by", request->api->host.node_name);
-    char *body = json_dumps(record, JSON_COMPACT | JSON_SORT_KEYS);
+    char *body = json_dump_text(record, JSON_COMPACT | JSON_SORT_KEYS);
     core_request->key = core_removal_key(id, key);
     core_request->body = bytes_of_string(body != NULL ? body : "{}");
     access_log(request, "DELETE", request->path);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "http1/head.h"
 #include "http1/request.h"
 #include "model/encoding/json_writer.h"
@@ -147,7 +148,7 @@ void respond_chunk(struct api_request *request, struct bytes data)
 
 void respond_line(struct api_request *request, json_t *json)
 {
-    char *text = json_dumps(json, JSON_COMPACT);
+    char *text = json_dump_text(json, JSON_COMPACT);
     buf_auto_t line = BUF_INIT;
     buf_printf(&line, "%s\n", text != NULL ? text : "{}");
     respond_chunk(request, bytes_of_buf(&line));

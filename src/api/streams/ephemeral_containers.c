@@ -6,6 +6,7 @@
 
 #include "api/host/exec.h"
 #include "base/array.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -141,7 +142,7 @@ static void add(struct api_request *request, const struct wire_assignment *assig
     struct model_issues issues;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_auto_t *around = wrap_in_pod(request->api, pod, container);
-    char *text = json_dumps(container, JSON_COMPACT);
+    char *text = json_dump_text(container, JSON_COMPACT);
     int result = model_load_json_as(around, NULL, MODEL_UNKNOWN_REJECTED, &object, &issues);
     if (result < 0)
         respond_issues(request, 422, "Invalid", &issues);

@@ -6,6 +6,7 @@
 
 #include "api/host/images.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -73,7 +74,7 @@ static json_t *status_of(int exit_code, const struct error *error)
 static void send_status(struct exec_session *session, const json_t *status)
 {
     if (session->protocol[0] == 'v' && session->protocol[1] >= '4') {
-        MEM_AUTO char *text = json_dumps(status, JSON_COMPACT);
+        MEM_AUTO char *text = json_dump_text(status, JSON_COMPACT);
         session->wire->send(session->wire_state, EXEC_STATUS, bytes_of_string(text));
     } else if (field_at(status, "message") != NULL) {
         session->wire->send(session->wire_state, EXEC_STATUS,

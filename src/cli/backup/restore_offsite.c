@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -87,7 +88,7 @@ static json_t *find_used_images(const struct backup_objects *objects)
 {
     json_t *names = json_object();
     for (size_t i = 0; i < objects->count; i++) {
-        char *text = json_dumps(field_at(objects->items[i].json, "spec"), JSON_COMPACT);
+        char *text = json_dump_text(field_at(objects->items[i].json, "spec"), JSON_COMPACT);
         if (text == NULL)
             continue;
         collect_names(text, "\"image\":\"", objects->items[i].key.namespace_name, names);

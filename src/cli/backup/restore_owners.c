@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -38,8 +39,9 @@ static json_t *pending_owners(const json_t *object)
 /* Returns the value of the annotation as a new reference, or NULL if `pending` is empty. */
 static json_t *format_pending(const json_t *pending)
 {
-    MEM_AUTO char *text =
-        json_array_size(pending) > 0 ? json_dumps(pending, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    MEM_AUTO char *text = json_array_size(pending) > 0
+                              ? json_dump_text(pending, JSON_COMPACT | JSON_SORT_KEYS)
+                              : NULL;
     return json_string(text);
 }
 

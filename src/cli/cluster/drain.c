@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
@@ -145,7 +146,7 @@ static char *eviction_of(const json_t *pod, long grace_s)
     if (grace_s >= 0)
         json_object_set_new(json_object_get(eviction, "deleteOptions"), "gracePeriodSeconds",
                             json_integer(grace_s));
-    return json_dumps(eviction, JSON_COMPACT);
+    return json_dump_text(eviction, JSON_COMPACT);
 }
 
 /* Requests a pod's eviction. Returns 0 even if a budget blocks it; the next round retries. */

@@ -1,6 +1,7 @@
 /* shoal describe ingress: addresses, routing rules, canaries and problems. */
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
@@ -82,7 +83,7 @@ static void problems(const struct describe *describe, const json_t *ingress)
 static bool decode(const json_t *ingress, struct model_ingress *ret_ingress)
 {
     struct error ignored = ERROR_INIT;
-    MEM_AUTO char *text = json_dumps(ingress, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(ingress, JSON_COMPACT);
     return text != NULL && model_ingress_decode((struct bytes){(uint8_t *)text, strlen(text)},
                                                 ret_ingress, &ignored) == 0;
 }

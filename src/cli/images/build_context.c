@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
@@ -116,7 +117,7 @@ int build_context_read(struct build_context *context, const struct cli *cli,
         add_options(request, message, error) < 0)
         return -1;
     add_proxies(cli, request->host_network, json_object_get(message, "arguments"));
-    char *text = json_dumps(message, JSON_COMPACT);
+    char *text = json_dump_text(message, JSON_COMPACT);
     size_t size_bytes = strlen(text);
     buf_printf(&context->request, "%0*zx%s", MODEL_BUILD_SIZE_CHARS, size_bytes, text);
     free(text);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -263,7 +264,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     if (result < 0)
         return cli_fail(cli, &error);
     char *text = cli_value(arguments, "output") != NULL
-                     ? json_dumps(list, JSON_INDENT(2) | JSON_SORT_KEYS)
+                     ? json_dump_text(list, JSON_INDENT(2) | JSON_SORT_KEYS)
                      : NULL;
     if (text != NULL)
         fprintf(cli->io.out, "%s\n", text);

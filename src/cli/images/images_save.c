@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/cli_internal.h"
@@ -85,7 +86,7 @@ static char *list_text(const char *image, const json_t *manifest)
             ? json_pack("[{s:s, s:[], s:o}]", "Config", name, "RepoTags", "Layers", layers)
             : json_pack("[{s:s, s:[s], s:o}]", "Config", name, "RepoTags", buf_text(&tag), "Layers",
                         layers);
-    return json_dumps(list, JSON_COMPACT);
+    return json_dump_text(list, JSON_COMPACT);
 }
 
 static int save(const struct images_scope *scope, const char *image, struct archive *archive,

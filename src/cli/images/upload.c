@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -126,7 +127,7 @@ static json_t *blob_path_of(const json_t *descriptor)
 static json_t *describe_document(json_t *document, const char *type, json_t *texts)
 {
     struct measure measure = {.size_bytes = 0};
-    MEM_AUTO char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(document, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(document);
     crypto_hash_sha256_init(&measure.state);
     (void)measure_add(&measure, text, strlen(text));
@@ -221,7 +222,7 @@ static int write_shipment(const struct shipment *shipment, struct tar_writer *wr
         if (tar_writer_add_text(writer, path, json_text(text), error) < 0)
             return -1;
     json_auto_t *index = json_pack("{s:i, s:[O]}", "schemaVersion", 2, "manifests", image);
-    MEM_AUTO char *text = json_dumps(index, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(index, JSON_COMPACT);
     return tar_writer_add_text(writer, "index.json", text, error) < 0
                ? -1
                : tar_writer_finish(writer, error);
@@ -280,7 +281,7 @@ static int ship_delta(struct shipment shipment, const json_t *layers, uint64_t *
         ranges_count += json_array_size(ranges);
         json_array_append_new(blobs, ranges);
     }
-    MEM_AUTO char *text = json_dumps(blobs, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(blobs, JSON_COMPACT);
     const uint64_t delta_bytes = shipment.new_bytes + strlen(text);
     if (ranges_count <= DELTA_RANGES_MAX && delta_bytes < layers_bytes(layers) / 10 * 9)
         shipment.delta = text;

@@ -5,6 +5,7 @@
 #include "base/base64.h"
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -108,7 +109,7 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
     if (config == NULL)
         return error_set(error, ERROR_INVALID,
                          "the server, username or password is not valid UTF-8");
-    MEM_AUTO char *text = json_dumps(config, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(config, JSON_COMPACT);
     json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
     put_entry(object, true, ".dockerconfigjson", bytes_of_string(text));
     return 0;

@@ -1,4 +1,5 @@
 /* shoal diff: compares manifests with the live objects. */
+#include "base/json_dump.h"
 #include "model/encoding/yaml_writer.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/apply.h"
@@ -19,7 +20,7 @@ static int as_yaml(json_t *object, struct buf *text, struct error *error)
 {
     int result = 0;
     apply_strip(object);
-    char *sorted = json_dumps(object, JSON_SORT_KEYS);
+    char *sorted = json_dump_text(object, JSON_SORT_KEYS);
     json_auto_t *json = sorted != NULL ? json_loads(sorted, 0, NULL) : NULL;
     if (json != NULL)
         result = model_yaml_write(json, text, error);

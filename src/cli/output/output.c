@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "model/encoding/yaml_writer.h"
 
@@ -74,7 +75,7 @@ static int put_yaml(struct cli *cli, const char *sorted, struct error *error)
 int output_document(struct cli *cli, const json_t *json, bool yaml, struct error *error)
 {
     int result = 0;
-    char *text = json_dumps(json, JSON_SORT_KEYS | (yaml ? JSON_COMPACT : JSON_INDENT(2)));
+    char *text = json_dump_text(json, JSON_SORT_KEYS | (yaml ? JSON_COMPACT : JSON_INDENT(2)));
     if (text == NULL)
         return error_set(error, ERROR_LIMIT, "the agent's response is nested too deeply to print");
     if (yaml)

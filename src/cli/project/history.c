@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -128,7 +129,7 @@ static json_t *new_revision(const struct project *project, long number, const ch
 int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
                         const char *cause, struct error *error)
 {
-    char *text = json_dumps(snapshot, JSON_COMPACT | JSON_SORT_KEYS);
+    char *text = json_dump_text(snapshot, JSON_COMPACT | JSON_SORT_KEYS);
     int result = 0;
     if (text == NULL || strlen(text) >= MODEL_DATA_BYTES_MAX - sizeof("snapshot")) {
         result = error_set(error, ERROR_LIMIT,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -123,7 +124,7 @@ static int build_image(struct up *up, const struct compose_build *build, const c
 bool up_needs_administrator(const json_t *workload)
 {
     buf_auto_t reason = BUF_INIT;
-    MEM_AUTO char *text = json_dumps(workload, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(workload, JSON_COMPACT);
     return text != NULL &&
            model_needs_administrator((struct bytes){(const uint8_t *)text, strlen(text)}, &reason);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/memory.h"
@@ -75,7 +76,7 @@ static int read_record(const struct project *project, json_t **ret_nodes, struct
 
 static int write_record(const struct project *project, const json_t *nodes, struct error *error)
 {
-    MEM_AUTO char *text = json_dumps(nodes, JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(nodes, JSON_SORT_KEYS);
     json_auto_t *key = record_key(project);
     json_auto_t *patch =
         json_pack("{s:s, s:s, s:{s:s, s:{s:s}}}", "apiVersion", "v1", "kind", "Namespace",

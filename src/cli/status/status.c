@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/compare.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -327,7 +328,7 @@ static int show_json(const struct status *status, bool problems_only)
                                                "queue", status->queue));
         json_object_update(json, status->lists);
     }
-    char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
+    char *text = json_dump_text(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
         fprintf(status->cli->io.out, "%s\n", text);
     free(text);

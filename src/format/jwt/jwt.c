@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -17,7 +18,7 @@
 
 static void append_part(const json_t *object, struct buf *token)
 {
-    MEM_AUTO char *text = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(object, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     base64url_encode(bytes_of_string(text), token);
 }

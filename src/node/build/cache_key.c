@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "src/node/build/files.h"
 
@@ -13,7 +14,7 @@ static void add_text(struct digest *digest, const char *text)
 
 static void add_json(struct digest *digest, const json_t *json)
 {
-    char *text = json != NULL ? json_dumps(json, JSON_COMPACT) : NULL;
+    char *text = json != NULL ? json_dump_text(json, JSON_COMPACT) : NULL;
     add_text(digest, text);
     free(text);
 }

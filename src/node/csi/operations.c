@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_dump.h"
 #include "base/json_list.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -155,7 +156,7 @@ static void start_record(struct csi_volume *volume, const json_t *driver)
     struct record_task *task = MEM_NEW(struct record_task);
     *task = (struct record_task){.volume = volume, .path = point->path};
     if (volume->operation->success != CSI_POINT_ABSENT)
-        task->text = json_dumps(point->record, JSON_COMPACT);
+        task->text = json_dump_text(point->record, JSON_COMPACT);
     volume->csi->writes_count++;
     if (pool_spawn(volume->csi->options.loop, run_record_task, on_record_task_done, task))
         return;

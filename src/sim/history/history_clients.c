@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -80,7 +81,7 @@ static void send_write(struct history *history, struct history_client *client,
                : write->waits_for_majority ? "?ack=majority"
                                            : "");
     json_t *body = body_of(write, client->write, read);
-    char *text = json_dumps(body, JSON_COMPACT);
+    char *text = json_dump_text(body, JSON_COMPACT);
     sim_trace(history->sim, "write %u at m%u: %s %s after writes %u and %u of UID %.8s",
               client->write, write->node, methods[verb], buf_text(&target), write->base.spec,
               write->base.status, write->base.uid);

@@ -1,11 +1,11 @@
-/* Tests that the pool returns blocks that are large enough, is bounded, and belongs to one thread.
- */
+/* Tests that the pool keeps blocks apart, reuses them in order, and is bounded. */
 #include <check.h>
 #include <jansson.h>
-#include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/json_dump.h"
 #include "src/agent/json_pool.h"
 
 static json_malloc_t allocate;
@@ -17,36 +17,69 @@ static void setup(void)
     json_get_alloc_funcs(&allocate, &release);
 }
 
-START_TEST(a_reused_block_is_large_enough)
+/* Together they are larger than the pool. */
+#define BLOCKS_COUNT 1200000
+static uint8_t *blocks[BLOCKS_COUNT];
+
+START_TEST(blocks_in_use_keep_their_contents)
 {
-    for (size_t freed_bytes = 1; freed_bytes < 300; freed_bytes++)
-        for (size_t size_bytes = 1; size_bytes < 300; size_bytes++) {
-            release(malloc(freed_bytes));
-            void *block = allocate(size_bytes);
-            if (malloc_usable_size(block) < size_bytes)
-                ck_abort_msg("%zu bytes were reused for %zu", freed_bytes, size_bytes);
-            free(block);
+    unsigned seed = 1;
+    for (int step = 0; step < 400000; step++) {
+        const size_t i = (size_t)rand_r(&seed) % 30000, size_bytes = 1 + i % 150;
+        uint8_t expected[150];
+        memset(expected, (int)(i % 251), size_bytes);
+        if (blocks[i] != NULL && memcmp(blocks[i], expected, size_bytes) != 0)
+            ck_abort_msg("block %zu changed before step %d", i, step);
+        release(blocks[i]);
+        const bool is_growing = step < 50000 || step > 300000;
+        blocks[i] = is_growing ? memcpy(allocate(size_bytes), expected, size_bytes) : NULL;
+        if (step % 1000 == 0)
             (void)json_pool_drain();
-        }
+    }
 }
 END_TEST
 
-static void *release_many(void *unused)
+START_TEST(new_blocks_are_adjacent_after_frees_in_any_order)
 {
-    for (int i = 0; i < 200000; i++)
-        release(malloc(40));
+    for (size_t i = 0; i < 10000; i++)
+        blocks[i] = allocate(64);
+    for (size_t i = 0; i < 10000; i++)
+        release(blocks[i * 7919 % 10000]);
+    const uint8_t *first = allocate(64);
+    for (size_t i = 1; i < 1000; i++)
+        ck_assert_ptr_eq(allocate(64), first + i * 64);
+}
+END_TEST
+
+static void *release_all(void *unused)
+{
+    for (size_t i = 0; i < BLOCKS_COUNT; i++)
+        release(blocks[i]);
     return unused;
 }
 
-START_TEST(only_its_own_thread_keeps_a_bounded_number_of_blocks)
+START_TEST(another_thread_frees_more_than_the_pool_holds)
 {
     pthread_t thread;
-    ck_assert_int_eq(pthread_create(&thread, NULL, release_many, NULL), 0);
+    for (size_t i = 0; i < BLOCKS_COUNT; i++)
+        blocks[i] = allocate(128);
+    size_t drained_bytes = json_pool_drain();
+    ck_assert_uint_eq(drained_bytes, 0);
+    ck_assert_int_eq(pthread_create(&thread, NULL, release_all, NULL), 0);
+    for (int i = 0; i < 100000; i++)
+        drained_bytes += json_pool_drain();
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
-    ck_assert_uint_eq(json_pool_drain(), 0);
-    (void)release_many(NULL);
-    size_t count = json_pool_drain();
-    ck_assert(count > 0 && count * 40 < 5 << 20);
+    ck_assert_uint_eq(drained_bytes + json_pool_drain(), 128 << 20);
+}
+END_TEST
+
+START_TEST(printed_text_is_ordinary_memory)
+{
+    json_auto_t *json = json_pack("[s]", "a");
+    char *text = json_dump_text(json, JSON_COMPACT);
+    ck_assert_str_eq(text, "[\"a\"]");
+    free(text);
+    ck_assert_ptr_null(json_dump_text(NULL, JSON_ENCODE_ANY));
 }
 END_TEST
 
@@ -55,8 +88,11 @@ int main(void)
     Suite *suite = suite_create("agent/json_pool");
     TCase *tcase = tcase_create("json_pool");
     tcase_add_checked_fixture(tcase, setup, NULL);
-    tcase_add_test(tcase, a_reused_block_is_large_enough);
-    tcase_add_test(tcase, only_its_own_thread_keeps_a_bounded_number_of_blocks);
+    tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, blocks_in_use_keep_their_contents);
+    tcase_add_test(tcase, new_blocks_are_adjacent_after_frees_in_any_order);
+    tcase_add_test(tcase, another_thread_frees_more_than_the_pool_holds);
+    tcase_add_test(tcase, printed_text_is_ordinary_memory);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

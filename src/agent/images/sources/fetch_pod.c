@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "build/builder.h"
@@ -177,7 +178,7 @@ static int create_pod(struct fetch_pod *pod, struct error *error)
         fd_close(fd);
         return -1;
     }
-    MEM_AUTO char *body = json_dumps(pod->manifest, JSON_COMPACT);
+    MEM_AUTO char *body = json_dump_text(pod->manifest, JSON_COMPACT);
     const struct http_request request = {
         .url = &url, .form = body, .form_type = "application/json", .connected_fd = fd};
     int result = http_begin(&request, &exchange, error);

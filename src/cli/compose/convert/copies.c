@@ -9,6 +9,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -299,7 +300,7 @@ void copies_deliver(struct service *service, const struct files *files, const ch
         volumes_declare(service, target, volume_type_of(files), settings, name);
     }
     put(sources, target, json_string(name));
-    MEM_AUTO char *text = json_dumps(sources, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(sources, JSON_COMPACT | JSON_SORT_KEYS);
     put(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES, json_string(text));
 }
 

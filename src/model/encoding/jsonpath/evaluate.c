@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -156,7 +157,7 @@ void jsonpath_print_value(const json_t *value, struct buf *out)
         buf_append_text(out, json_text(value));
         return;
     }
-    MEM_AUTO char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
     buf_append_text(out, text != NULL ? text : "");
 }
 

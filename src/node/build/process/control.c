@@ -4,12 +4,13 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/json_dump.h"
 #include "base/json_text.h"
 #include "build/builder.h"
 
 void builder_send(int fd, json_t *message)
 {
-    char *text = json_dumps(message, JSON_COMPACT);
+    char *text = json_dump_text(message, JSON_COMPACT);
     /* Send something even without a message, because the peer may be waiting for a reply. */
     const char *sent = text != NULL ? text : "null";
     while (send(fd, sent, strlen(sent), MSG_NOSIGNAL) < 0 && errno == EINTR)

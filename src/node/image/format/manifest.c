@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/node/image/format/json.h"
@@ -251,7 +252,7 @@ char *manifest_write(const char *config_digest, uint64_t config_bytes,
                   manifest_types[0], "config", "mediaType", config_types[0], "digest",
                   config_digest, "size", (json_int_t)config_bytes, "layers", list);
     ASSERT(root != NULL);
-    MEM_AUTO char *text = json_dumps(root, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(root, JSON_COMPACT);
     ASSERT(text != NULL);
     char *copy = mem_strdup(text);
     *ret_size_bytes = strlen(copy);

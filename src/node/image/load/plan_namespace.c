@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -33,7 +34,7 @@ static int replace_config(struct bundle *bundle, struct plan_image *image, const
                           struct error *error)
 {
     char number[16];
-    MEM_AUTO char *text = json_dumps(config, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(config, JSON_COMPACT | JSON_SORT_KEYS);
     struct bundle_file *file = MEM_NEW(struct bundle_file);
     *file = (struct bundle_file){.number = bundle->numbers_count++, .size_bytes = strlen(text)};
     digest_of(text, file->size_bytes, file->digest);
@@ -60,7 +61,7 @@ static int replace_manifest(const struct bundle *bundle, struct plan_image *imag
     json_object_set_new(descriptor, "digest", json_string(image->id));
     json_object_set_new(descriptor, "size", json_integer((json_int_t)image->config->size_bytes));
     json_object_del(descriptor, "data");
-    MEM_AUTO char *text = json_dumps(manifest, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(manifest, JSON_COMPACT | JSON_SORT_KEYS);
     mem_free(image->manifest_text);
     image->manifest = NULL;
     image->manifest_text = mem_strdup(text);

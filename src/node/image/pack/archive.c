@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json_dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "image/digest.h"
@@ -45,7 +46,7 @@ static int add_document(struct image_archive *archive, const json_t *document,
 {
     char name[100];
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    MEM_AUTO char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(document, JSON_COMPACT | JSON_SORT_KEYS);
     digest_of(text, strlen(text), digest);
     blob_name(digest, name);
     int result = tar_writer_add_text(archive->writer, name, text, error);
@@ -114,7 +115,7 @@ int image_archive_finish(struct image_archive *archive, struct error *error)
 {
     json_auto_t *index =
         json_pack("{s:i, s:O}", "schemaVersion", 2, "manifests", archive->manifests);
-    MEM_AUTO char *text = json_dumps(index, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(index, JSON_COMPACT);
     int result = tar_writer_add_text(archive->writer, "oci-layout",
                                      "{\"imageLayoutVersion\":\"1.0.0\"}", error);
     if (result == 0)

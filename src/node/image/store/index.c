@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/namespace.h"
@@ -187,7 +188,7 @@ char *image_index_write(const struct index *index)
         json_array_append_new(list, write_image(&index->items[i]));
     json_auto_t *root = json_pack("{s:i, s:o}", "version", INDEX_VERSION, "images", list);
     ASSERT(root != NULL);
-    MEM_AUTO char *text = json_dumps(root, JSON_INDENT(1));
+    MEM_AUTO char *text = json_dump_text(root, JSON_INDENT(1));
     ASSERT(text != NULL);
     return mem_strdup(text);
 }

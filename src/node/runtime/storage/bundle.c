@@ -6,6 +6,7 @@
 
 #include <sys/file.h>
 
+#include "base/json_dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -32,7 +33,7 @@ int bundle_create(const struct managed_pod *pod, struct arena *arena,
     json_auto_t *config = json_pack("{s:s, s:{s:s, s:b}, s:s}", "ociVersion", LAUNCH_OCI_VERSION,
                                     "root", "path", launch->root_dir, "readonly",
                                     container->read_only_rootfs, "hostname", launch->hostname);
-    MEM_AUTO char *text = json_dumps(config, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(config, JSON_COMPACT);
     bundle_path(pod, container->name, "/config.json", path);
     if (text == NULL || fs_create_dirs(launch->bundle_dir, 0700) < 0 ||
         fs_write_text(path, text, 0600) < 0)

@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "base/json_dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -528,7 +529,7 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
 static int write_index(const struct copying *copying, const json_t *index, struct error *error)
 {
     fd_auto_t fd = open_staged(copying);
-    MEM_AUTO char *text = json_dumps(index, JSON_COMPACT);
+    MEM_AUTO char *text = json_dump_text(index, JSON_COMPACT);
     if (fd < 0 || fd_write_all(fd, text, strlen(text)) < 0 ||
         finish_staged(fd, copying->uid, copying->gid, 0644) < 0 ||
         renameat(copying->state_fd, COPY_STAGED_NAME, copying->state_fd, COPY_INDEX_NAME) < 0 ||
@@ -550,7 +551,7 @@ static int read_wanted(struct copying *copying, struct error *error)
 static json_t *version_of_files(const struct copying *copying)
 {
     const struct runtime_volume *image = &copying->copy->image;
-    MEM_AUTO char *text = json_dumps(copying->wanted, JSON_SORT_KEYS);
+    MEM_AUTO char *text = json_dump_text(copying->wanted, JSON_SORT_KEYS);
     uint64_t seed = 0;
     for (size_t i = 0; i < image->layers_count; i++) {
         const size_t length = strlen(image->layers[i]), tail = min_u64(length, 64);
