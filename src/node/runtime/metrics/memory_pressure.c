@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/metrics/memory_usage.h"
@@ -46,6 +47,8 @@ static void evict_for_memory(struct runtime *runtime, uint64_t available_bytes)
     RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (!pod->adopting && (pod->stage == POD_UP || pod->stage == POD_CLEAR))
             pods[count++] = measure_memory(pod);
+    /* What an evicted pod has freed since the first reading is no longer part of its usage. */
+    available_bytes = max_u64(available_bytes, read_available_bytes(runtime));
     size_t chosen = evict_choose_for_memory(available_bytes, runtime->memory_threshold_bytes, pods,
                                             count, why, sizeof(why));
     pod = chosen < count ? runtime_find(runtime, pods[chosen].id) : NULL;
