@@ -196,7 +196,7 @@ START_TEST(a_lost_verdict_does_not_turn_into_a_conflict)
 }
 END_TEST
 
-/* The coordinator writes twice as a controller does, and the versions are too large for its
+/* The coordinator writes as a controller does, until the proposal's parent has left its
  * history. Either the first proposal or its verdict is lost. */
 START_TEST(a_repeated_proposal_is_a_conflict_only_if_it_was_not_accepted)
 {
@@ -207,9 +207,9 @@ START_TEST(a_repeated_proposal_is_a_conflict_only_if_it_was_not_accepted)
     uint64_t request = swap(a, "{\"n\":1}");
     cluster_run(&c, 10);
     isolate(first, true);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 20; i++) {
         buf_auto_t body = BUF_INIT;
-        buf_printf(&body, "{\"n\":\"%0300000d\"}", i);
+        buf_printf(&body, "{\"n\":\"%d\"}", i);
         cluster_write(&c, first, CORE_APPLY, KEY, buf_text(&body), CORE_ACK_LOCAL, 0);
     }
     cluster_run(&c, 10);
