@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
@@ -84,12 +85,17 @@ static struct model_binding binding_at(size_t peer)
 
 static void expect_only(const struct model_binding *wanted)
 {
+    char uid[MODEL_UID_TEXT_BYTES];
+    model_uid_format(wanted->claim_uid, uid);
     for (size_t i = 0; i < PEERS; i++) {
         const struct model_binding binding = binding_at(i);
         size_t bindings_count = 0;
         ck_assert_mem_eq(binding.claim_uid, wanted->claim_uid, sizeof(binding.claim_uid));
-        CORE_OBJECTS_FOREACH (object, c.peers[i].core, "volumebindings")
-            ++bindings_count;
+        CORE_OBJECTS_FOREACH (object, c.peers[i].core, "volumebindings") {
+            ck_assert_str_eq(KUBE_OF(volume_binding, object)->spec->volume, wanted->volume);
+            /* The claim's own reservation exists if it was made before the pod bound the claim. */
+            bindings_count += !string_equal(strrchr(object->key, '/') + 1, uid);
+        }
         ck_assert_uint_eq(bindings_count, 1);
     }
 }
