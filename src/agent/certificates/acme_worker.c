@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "http/client.h"
 #include "model/encoding/json_slice.h"

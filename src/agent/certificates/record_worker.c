@@ -9,7 +9,7 @@
 #include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dns/update.h"

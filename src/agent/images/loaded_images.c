@@ -10,7 +10,7 @@
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"

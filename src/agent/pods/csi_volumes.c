@@ -5,7 +5,7 @@
 #include "api/api.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/volume.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "src/api/admin/admin.h"

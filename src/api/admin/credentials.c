@@ -6,7 +6,7 @@
 #include "api/host/node.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/share.h"

@@ -4,7 +4,7 @@
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"

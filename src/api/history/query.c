@@ -7,8 +7,8 @@
 
 #include "base/array.h"
 #include "base/integer.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "http1/head.h"
 #include "http1/request.h"
 #include "model/encoding/json_writer.h"

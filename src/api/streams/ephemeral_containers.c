@@ -6,7 +6,7 @@
 
 #include "api/host/exec.h"
 #include "base/array.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

@@ -6,7 +6,7 @@
 
 #include "api/host/images.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/log_origin.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"

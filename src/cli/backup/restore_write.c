@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/text.h"
 #include "model/admission/grants.h"
 #include "model/encoding/json_field.h"

@@ -1,8 +1,8 @@
 /* Implements `shoal access revoke`, which removes a user and lists what they leave behind. */
 #include <string.h>
 
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/authors.h"

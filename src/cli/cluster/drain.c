@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/text.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"

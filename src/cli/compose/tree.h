@@ -3,7 +3,7 @@
 #define SHOAL_COMPOSE_TREE_H
 
 #include "base/ascii.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

@@ -1,9 +1,9 @@
 /* shoal describe ingress: addresses, routing rules, canaries and problems. */
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"

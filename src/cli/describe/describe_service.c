@@ -1,8 +1,8 @@
 /* shoal describe service: addresses, ports and endpoints. */
 #include <string.h>
 
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"

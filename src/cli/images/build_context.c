@@ -9,7 +9,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/text.h"
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"

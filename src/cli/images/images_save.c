@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/cli_internal.h"

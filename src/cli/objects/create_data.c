@@ -5,7 +5,7 @@
 #include "base/base64.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"

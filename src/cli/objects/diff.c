@@ -1,5 +1,5 @@
 /* shoal diff: compares manifests with the live objects. */
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "model/encoding/yaml_writer.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/apply.h"

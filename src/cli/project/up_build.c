@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"

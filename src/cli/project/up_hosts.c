@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"

@@ -1,8 +1,8 @@
 /* Gives each VOLUME of an image a volume, as Docker does (docs/adr/0224). */
 #include <string.h>
 
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"

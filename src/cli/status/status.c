@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/compare.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"

@@ -1,7 +1,7 @@
 #include "model/object/finalizers.h"
 
 #include "base/bytes.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"

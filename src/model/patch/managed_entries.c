@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/model/encoding/json/json.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/text.h"
 #include "src/node/build/files.h"
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/json_dump.h"
-#include "base/json_list.h"
+#include "base/json/dump.h"
+#include "base/json/list.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

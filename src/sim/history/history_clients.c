@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"

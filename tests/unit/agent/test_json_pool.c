@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "src/agent/json_pool.h"
 
 static json_malloc_t allocate;

@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "base/base64.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "tests/unit/api/client.h"

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "build/builder.h"

@@ -9,7 +9,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"

@@ -2,7 +2,7 @@
 #include "model/decode/address_pool.h"
 
 #include "base/array.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/json_text.h"
 #include "src/model/kinds/common.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "src/model/decode/access_annotations.h"

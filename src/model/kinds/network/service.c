@@ -4,7 +4,7 @@
 #include "base/address.h"
 #include "base/array.h"
 #include "base/integer.h"
-#include "base/json_list.h"
+#include "base/json/list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/decode/service.h"

@@ -1,7 +1,7 @@
 /* core/v1 PodTemplate: a pod template that is only stored. Nothing in Shoal runs it. */
 #include "src/model/kinds/common.h"
 
-#include "base/json_list.h"
+#include "base/json/list.h"
 
 static void fill_containers(const json_t *object, struct model_cell *cell)
 {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"

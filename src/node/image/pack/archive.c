@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "image/digest.h"

@@ -11,8 +11,8 @@
 
 #include "base/architecture.h"
 #include "base/array.h"
+#include "base/json/list.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "src/node/runtime/seccomp/bpf_export.h"

@@ -6,7 +6,7 @@
 
 #include <sys/file.h>
 
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"

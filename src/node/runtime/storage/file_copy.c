@@ -19,7 +19,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
-#include "base/json_dump.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
