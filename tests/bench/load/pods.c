@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
+#include "network/metadata.h"
 #include "network/podnet.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/containers.h"
