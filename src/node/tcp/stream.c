@@ -3,21 +3,21 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "tls/session.h"
-
-/* More than a caller queues: the body of an API request is at most 3 MiB. */
-#define TLS_QUEUED_BYTES_MAX ((size_t)4 << 20)
+#include "src/node/tcp/tls_worker.h"
 
 struct tcp_stream {
     uv_tcp_t tcp;
+    uv_stream_t *io; /* `tcp`, or `plain` with TLS. */
     uv_connect_t connect;
     uv_shutdown_t shutdown;
     struct tcp_stream_options options;
     size_t read_bytes_max;
     bool is_connected;
-    struct tls_session *tls; /* NULL without TLS. */
-    bool is_secured;         /* The handshake is complete. */
-    struct buf early;        /* Data that waits for the handshake. */
+    unsigned handles_count;
+    /* Only with TLS. */
+    struct worker_process worker;
+    uv_pipe_t plain;  /* The worker's channel. */
+    struct buf early; /* Data that waits for the worker. */
 };
 
 struct output {
@@ -30,7 +30,8 @@ struct output {
 static void on_closed(uv_handle_t *handle)
 {
     struct tcp_stream *stream = handle->data;
-    tls_session_free(stream->tls);
+    if (--stream->handles_count > 0)
+        return;
     buf_fini(&stream->early);
     mem_free(stream);
 }
@@ -46,6 +47,9 @@ void tcp_stream_close(struct tcp_stream *stream)
         return;
     ASSERT(!is_closed(stream));
     uv_close((uv_handle_t *)&stream->tcp, on_closed);
+    if (stream->options.tls)
+        uv_close((uv_handle_t *)&stream->plain, on_closed);
+    worker_stop(&stream->worker);
 }
 
 static void end(struct tcp_stream *stream, int status)
@@ -60,8 +64,7 @@ static void end(struct tcp_stream *stream, int status)
 
 size_t tcp_stream_queued_bytes(const struct tcp_stream *stream)
 {
-    return uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp) +
-           stream->early.size_bytes;
+    return uv_stream_get_write_queue_size(stream->io) + stream->early.size_bytes;
 }
 
 static void on_written(uv_write_t *write, int status)
@@ -81,31 +84,16 @@ static void send_bytes(struct tcp_stream *stream, struct bytes data)
     memcpy(output->data, data.data, data.size_bytes);
     output->write.data = output;
     uv_buf_t buffer = uv_buf_init((char *)output->data, (unsigned)data.size_bytes);
-    if (uv_write(&output->write, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written) < 0)
+    if (uv_write(&output->write, stream->io, &buffer, 1, on_written) < 0)
         mem_free(output);
-}
-
-/* Sends the output of the TLS session, with the caller's data once the handshake is complete. */
-static void send_sealed(struct tcp_stream *stream)
-{
-    buf_auto_t sealed = BUF_INIT;
-    if (stream->is_secured) {
-        /* The next read reports a failure. */
-        (void)tls_session_write(stream->tls, bytes_of_buf(&stream->early));
-        buf_fini(&stream->early);
-    }
-    tls_session_take(stream->tls, &sealed);
-    send_bytes(stream, bytes_of_buf(&sealed));
 }
 
 void tcp_stream_write(struct tcp_stream *stream, struct bytes data)
 {
-    if (stream->tls == NULL) {
+    if (stream->options.tls && !stream->is_connected)
+        buf_append_bytes(&stream->early, data);
+    else
         send_bytes(stream, data);
-        return;
-    }
-    buf_append_bytes(&stream->early, data);
-    send_sealed(stream);
 }
 
 void tcp_stream_shutdown(struct tcp_stream *stream)
@@ -114,33 +102,6 @@ void tcp_stream_shutdown(struct tcp_stream *stream)
 }
 
 /* ---- Reading */
-
-static void report_open(struct tcp_stream *stream)
-{
-    if (stream->options.on_open != NULL)
-        stream->options.on_open(stream->options.user);
-}
-
-static void receive_sealed(struct tcp_stream *stream, struct bytes sealed)
-{
-    buf_auto_t plain = BUF_INIT;
-    const bool was_secured = stream->is_secured;
-    tls_session_put(stream->tls, sealed);
-    enum tls_state state = was_secured ? TLS_OPEN : tls_session_handshake(stream->tls);
-    stream->is_secured = state == TLS_OPEN;
-    if (stream->is_secured)
-        state = tls_session_read(stream->tls, &plain);
-    send_sealed(stream);
-    if (stream->is_secured && !was_secured)
-        report_open(stream);
-    if (plain.size_bytes > 0 && !is_closed(stream))
-        stream->options.on_data(stream->options.user, bytes_of_buf(&plain));
-    /* A server that provokes replies without reading them would otherwise fill the write queue. */
-    if (state == TLS_FAILED || tcp_stream_queued_bytes(stream) > TLS_QUEUED_BYTES_MAX)
-        end(stream, UV_EPROTO);
-    else if (state == TLS_ENDED)
-        end(stream, UV_EOF);
-}
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
@@ -153,10 +114,10 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
 {
     struct tcp_stream *stream = handle->data;
     const struct bytes data = {(const uint8_t *)buffer->base, count > 0 ? (size_t)count : 0};
-    if (count < 0)
+    if (count < 0 && stream->options.tls)
+        end(stream, tls_worker_has_finished(&stream->worker) ? UV_EOF : UV_EPROTO);
+    else if (count < 0)
         end(stream, (int)count);
-    else if (count > 0 && stream->tls != NULL)
-        receive_sealed(stream, data);
     else if (count > 0)
         stream->options.on_data(stream->options.user, data);
 }
@@ -166,24 +127,40 @@ void tcp_stream_limit_reads(struct tcp_stream *stream, size_t size_bytes)
     ASSERT(size_bytes <= TCP_READ_BYTES_MAX);
     stream->read_bytes_max = size_bytes;
     if (size_bytes == 0)
-        uv_read_stop((uv_stream_t *)&stream->tcp);
+        uv_read_stop(stream->io);
     else if (stream->is_connected)
-        (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
+        (void)uv_read_start(stream->io, on_alloc, on_read);
 }
 
 /* ---- Connecting */
 
+/* Returns 0, or an error of libuv. */
+static int start_tls(struct tcp_stream *stream)
+{
+    struct worker_options options = {.kind = &tls_worker};
+    if (uv_fileno((uv_handle_t *)&stream->tcp, &options.input_fd) < 0 ||
+        worker_start(&options, &stream->worker, &ERROR_INIT) < 0 ||
+        uv_pipe_open(&stream->plain, stream->worker.channel.fd) < 0)
+        return UV_EAGAIN;
+    stream->worker.channel.fd = -1;
+    send_bytes(stream, bytes_of_buf(&stream->early));
+    buf_fini(&stream->early);
+    return 0;
+}
+
 static void on_connected(uv_connect_t *connect, int status)
 {
     struct tcp_stream *stream = connect->handle->data;
+    if (status == 0 && stream->options.tls && !is_closed(stream))
+        status = start_tls(stream);
     if (status < 0)
         end(stream, status);
     if (is_closed(stream))
         return;
     stream->is_connected = true;
     tcp_stream_limit_reads(stream, stream->read_bytes_max);
-    if (stream->tls == NULL)
-        report_open(stream);
+    if (!stream->options.tls && stream->options.on_open != NULL)
+        stream->options.on_open(stream->options.user);
 }
 
 int tcp_stream_open(uv_loop_t *loop, const struct tcp_stream_options *options,
@@ -194,17 +171,15 @@ int tcp_stream_open(uv_loop_t *loop, const struct tcp_stream_options *options,
     stream->read_bytes_max = TCP_READ_BYTES_MAX;
     ASSERT(uv_tcp_init(loop, &stream->tcp) == 0);
     ASSERT(options->fd < 0 || uv_tcp_open(&stream->tcp, options->fd) == 0);
-    stream->tcp.data = stream;
+    ASSERT(!options->tls || uv_pipe_init(loop, &stream->plain, 0) == 0);
+    stream->io = options->tls ? (uv_stream_t *)&stream->plain : (uv_stream_t *)&stream->tcp;
+    stream->handles_count = options->tls ? 2 : 1;
+    stream->tcp.data = stream->plain.data = stream;
     const int status =
         uv_tcp_connect(&stream->connect, &stream->tcp, options->address, on_connected);
     if (status < 0) {
         tcp_stream_close(stream);
         return status;
-    }
-    if (options->tls) {
-        stream->tls = tls_session_new_client();
-        (void)tls_session_handshake(stream->tls);
-        send_sealed(stream);
     }
     *ret_stream = stream;
     return 0;

@@ -14,12 +14,15 @@
 #include "tcp/stream.h"
 
 #define READ_BYTES ((size_t)32 << 10)
+/* Each has a worker process. A namespace can take half of those that others leave. */
+#define TLS_CONNECTIONS_MAX 64
 
 struct runtime_dial {
     LIST_ENTRY(runtime_dial) in_runtime;
     char *namespace_name; /* A copy, because the dial can outlive the pod. */
     struct runtime_dial_callbacks callbacks;
     uint16_t port;
+    bool tls;
     struct tcp_stream *stream;
 };
 
@@ -86,13 +89,18 @@ void runtime_dial_shutdown(struct runtime_dial *dial)
     tcp_stream_shutdown(dial->stream);
 }
 
-static bool is_below_limits(const struct runtime *runtime, const char *namespace_name)
+static bool is_below_limits(const struct runtime *runtime, const char *namespace_name, bool tls)
 {
     const struct runtime_dial *dial = NULL;
-    struct share_usage share = {0};
-    LIST_FOREACH (dial, &runtime->dials, in_runtime)
-        share_count(&share, string_equal(dial->namespace_name, namespace_name));
-    return share_allows(SHARED_FORWARDED_CONNECTIONS, share, 1);
+    struct share_usage share = {0}, workers = {0};
+    LIST_FOREACH (dial, &runtime->dials, in_runtime) {
+        const bool is_own = string_equal(dial->namespace_name, namespace_name);
+        share_count(&share, is_own);
+        if (dial->tls)
+            share_count(&workers, is_own);
+    }
+    return share_allows(SHARED_FORWARDED_CONNECTIONS, share, 1) &&
+           (!tls || share_fits(TLS_CONNECTIONS_MAX, workers, 1));
 }
 
 /* Returns 0 if the pod has no address that other pods can reach. A connection to 0.0.0.0 would
@@ -105,13 +113,13 @@ static uint32_t exposed_ip(const struct managed_pod *pod)
 
 /* Takes ownership of `fd`. Returns an error of libuv if connecting fails at once, for example
  * without a route. */
-static int connect_socket(uv_loop_t *loop, struct runtime_dial *dial, int fd, uint32_t ip, bool tls)
+static int connect_socket(uv_loop_t *loop, struct runtime_dial *dial, int fd, uint32_t ip)
 {
     const struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(dial->port), .sin_addr.s_addr = htonl(ip)};
     const struct tcp_stream_options options = {.address = (const struct sockaddr *)&to,
                                                .fd = fd,
-                                               .tls = tls,
+                                               .tls = dial->tls,
                                                .user = dial,
                                                .on_data = on_data,
                                                .on_writable = on_writable,
@@ -133,7 +141,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     if (ip == 0)
         return error_set(error, ERROR_CONFLICT, "pod %s has no IP address", pod->spec.name);
     const char *namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
-    if (!is_below_limits(runtime, namespace_name))
+    if (!is_below_limits(runtime, namespace_name, target.tls))
         return error_set(error, ERROR_LIMIT,
                          "too many connections are forwarded to pods on this node; close some");
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
@@ -144,10 +152,12 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     if (fd < 0)
         return -1;
     struct runtime_dial *dial = MEM_NEW(struct runtime_dial);
-    *dial = (struct runtime_dial){
-        .namespace_name = mem_strdup(namespace_name), .callbacks = *callbacks, .port = target.port};
+    *dial = (struct runtime_dial){.namespace_name = mem_strdup(namespace_name),
+                                  .callbacks = *callbacks,
+                                  .port = target.port,
+                                  .tls = target.tls};
     LIST_INSERT_HEAD(&runtime->dials, dial, in_runtime);
-    const int status = connect_socket(runtime->loop, dial, fd, ip, target.tls);
+    const int status = connect_socket(runtime->loop, dial, fd, ip);
     if (status < 0)
         return dial_fail(dial, status, error);
     runtime_dial_pause(dial, false);

@@ -11,10 +11,12 @@ struct tcp_stream;
 
 struct tcp_stream_options {
     const struct sockaddr *address;
-    int fd;   /* An unconnected socket, which the stream takes over even on failure, or -1. */
-    bool tls; /* The server's certificate is not verified. */
+    int fd; /* An unconnected socket, which the stream takes over even on failure, or -1. */
+    /* The server's certificate is not verified. A worker gets the socket and could connect it
+     * elsewhere, so `fd` should be in the server's own network namespace. */
+    bool tls;
     void *user;
-    /* Optional. The connection and its TLS handshake are complete. */
+    /* Optional. The connection is established. Not called with TLS. */
     void (*on_open)(void *user);
     void (*on_data)(void *user, struct bytes data);
     void (*on_writable)(void *user); /* Optional. The write queue has drained. */
@@ -32,7 +34,7 @@ void tcp_stream_close(struct tcp_stream *stream);
 /* Copies `data`. A broken connection is reported when it is read. */
 void tcp_stream_write(struct tcp_stream *stream, struct bytes data);
 size_t tcp_stream_queued_bytes(const struct tcp_stream *stream);
-/* Closes the write side of the connection. */
+/* Closes the write side of a connection without TLS. */
 void tcp_stream_shutdown(struct tcp_stream *stream);
 
 #define TCP_READ_BYTES_MAX ((size_t)64 << 10)
