@@ -1,6 +1,6 @@
 /* Fuzzes HTTP from clients and pods. Checks that a forwarded head parses again as one message with
  * the same meaning, that a body ends at the same byte however it is fragmented, and that target
- * normalization is idempotent.
+ * normalization is idempotent. A response also passes through the API's rewriting of links.
  *
  * The input is one byte (even for a request, odd for a response), followed by the connection's
  * bytes. */
@@ -10,6 +10,7 @@
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "routing/routes.h"
+#include "src/api/proxy/links.h"
 
 static bool same(struct bytes a, struct bytes b)
 {
@@ -49,6 +50,16 @@ static void normalize(struct bytes target)
     buf_fini(&space_again);
 }
 
+static void rewrite_links(struct bytes page)
+{
+    struct links links = {.prefix = "/P", .client_host = "a", .pod_host = "b"};
+    buf_auto_t out = BUF_INIT;
+    links_rewrite_url(&links, page, &out);
+    links_rewrite_page(&links, page, &out);
+    links_end(&links, &out);
+    links_fini(&links);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -71,6 +82,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(good == good_again);
     if (request)
         normalize(head.target);
+    else
+        rewrite_links(rest);
     if (request)
         http1_forward_request(&head, &client, head.target, &out);
     else

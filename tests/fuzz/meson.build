@@ -30,7 +30,7 @@ fuzz_harnesses = [
   ['token', [api_dep, jansson_dep]],
   ['oidc', [api_dep, jwt_dep, jansson_dep]],
   ['proxy', [ingress_dep, http1_dep, htpasswd_dep]],
-  ['http1', [http1_dep, routing_dep]],
+  ['http1', [http1_dep, routing_dep, api_dep]],
   ['proxy_protocol', [http1_dep]],
   ['path_probe', [network_dep]],
   ['dockerfile', [dockerfile_dep]],
