@@ -1,5 +1,6 @@
 /* The sandbox of a worker: a root directory, a user, limits and a seccomp filter. A worker of a
- * user other than root has only the last two. */
+ * user other than root has only the last two. Root in a container, which cannot mount, also changes
+ * the user. */
 #include <errno.h>
 #include <grp.h>
 #include <linux/capability.h>
@@ -76,6 +77,14 @@ static int set_capabilities(uint32_t mask)
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct data[2] = {{.effective = mask, .permitted = mask}};
     return (int)syscall(SYS_capset, &header, data);
+}
+
+/* An agent always has this capability. A client in a container usually does not. */
+static bool may_mount(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct data[2];
+    return syscall(SYS_capget, &header, data) < 0 || (data[0].effective & 1U << CAP_SYS_ADMIN) != 0;
 }
 
 /* Makes new files belong to root, as the directories that an archive only implies must. */
@@ -232,7 +241,8 @@ int worker_confine(enum worker_access access, struct error *error)
     limit_resources();
     /* WORKER_ACCESS_NONE needs no root directory, because none of its calls takes a path. */
     if ((access == WORKER_ACCESS_DIRECTORY && enter_root(WORKER_FD_DIRECTORY, error) < 0) ||
-        (access == WORKER_ACCESS_NETWORK && is_root && enter_resolver_root(error) < 0) ||
+        (access == WORKER_ACCESS_NETWORK && is_root && may_mount() &&
+         enter_resolver_root(error) < 0) ||
         (is_root && leave_root_user(access, error) < 0))
         return -1;
     /* Changing the user resets both. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -17,6 +18,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <linux/capability.h>
 #include <linux/openat2.h>
 #include <sys/syscall.h>
 
@@ -193,6 +195,22 @@ START_TEST(planted_code_reaches_only_what_its_access_allows)
 }
 END_TEST
 
+/* As for `shoal image push` in a container. The host's files are visible, but not as root. */
+START_TEST(a_network_worker_starts_without_the_right_to_mount)
+{
+    const struct target target = {.directory = "/proc/none", .parent = getpid()};
+    const struct worker_options options = {.kind = &network, .request = WORKER_BYTES_OF(target)};
+    struct worker_process worker;
+    struct bytes body;
+    ck_assert(chdir("/proc/sys/fs") == 0 && prctl(PR_CAPBSET_DROP, CAP_SYS_ADMIN, 0, 0, 0) == 0);
+    ck_assert(worker_start(&options, &worker, &failure) == 0);
+    ck_assert_msg(worker_receive(&worker.channel, 1 << 20, &body, &failure) == 1, "%s",
+                  failure.message);
+    ck_assert_str_eq((const char *)body.data, "network; hosts; ");
+    worker_stop(&worker);
+}
+END_TEST
+
 static const struct {
     const char *how, *message;
     enum error_code code;
@@ -234,6 +252,7 @@ int main(void)
                         ARRAY_LENGTH(accesses));
     tcase_add_loop_test(cases, a_faulty_worker_yields_an_error_and_is_reaped, 0,
                         ARRAY_LENGTH(faults));
+    tcase_add_test(cases, a_network_worker_starts_without_the_right_to_mount);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
