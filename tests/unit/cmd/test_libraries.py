@@ -79,6 +79,13 @@ class Libraries(unittest.TestCase):
         shutil.rmtree(self.dir / "repository")
         self.assertIn("cannot check the libraries", self.run_shell("scripts/package amd64", 1))
 
+    def test_private_roots_of_the_build_host_are_not_embedded(self):
+        pems = [f"-----BEGIN CERTIFICATE-----{number:04}-----END CERTIFICATE-----" for number in range(61)]
+        self.write("usr/share/ca-certificates/mozilla/all.crt", "".join(pems[:60]))
+        script = self.write("roots", (ROOT / "scripts/generate/roots").read_text().replace('Path("/', f'Path("{self.dir}/'))
+        for name, count in [("etc/ssl/certs/ca-certificates.crt", 60), ("chosen.pem", 61)]:
+            self.assertIn(f"plain_bytes = {3 * count};", self.run_shell(f"python3 {script} {self.write(name, ''.join(pems))} /dev/stdout"))
+
     def test_an_upgrade_links_again(self):
         library = self.write("libssl.a", "")
         self.write("var/lib/dpkg/info/libssl-dev.list", str(library))
