@@ -115,6 +115,7 @@ START_TEST(the_stored_count_can_be_chosen_again)
     else
         set_count(_i % 3 == 1 ? "/scale" : "", 2);
     ck_assert_int_eq(field_number(response.json, "spec.replicas", -1), 2);
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Result: configured"));
     apply("replicas: 2, minReadySeconds: 1");
     ck_assert_int_eq(count_after(0), 2);
     ck_assert_int_eq(count_after(31), 2);
