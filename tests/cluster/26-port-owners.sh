@@ -67,9 +67,16 @@ _port_of_a_deleted_service_stays() {
         _port_balancer bank "$port" | _port_tenant bank apply -f -
         _port_leads_to "$port" bank
     done
-    expect_soon 45 "the proxy owns its port" machine_exec m1 grep -q ' 80 (proxy)$' /var/lib/shoal/ports
+    expect_soon 45 "the proxy owns its port" machine_exec m1 grep -q '^3 .* 80 shop$' /var/lib/shoal/ports
     _port_tenant shop delete ingress a
     _port_is_refused bank 80
+}
+
+_port_moves_from_an_ingress_to_a_service() {
+    _port_server shop web 22 1 | _port_tenant shop apply -f -
+    _port_balancer shop 80 | _port_tenant shop apply -f -
+    _port_leads_to 80 shop
+    _port_tenant shop delete service port-80
 }
 
 _port_of_the_host_stays() {
@@ -79,7 +86,6 @@ _port_of_the_host_stays() {
     expect_soon 45 "the proxy listens" machine_exec m2 curl -so /dev/null -m 3 "http://$(machine_address m1)/"
     _port_tenant shop delete ingress a
     _port_leads_to 80 nobody
-    _port_server shop web 22 1 | _port_tenant shop apply -f -
     _port_balancer shop 2222 | _port_tenant shop apply -f -
     _port_leads_to 2222 shop
     _port_host_serves 80
@@ -121,5 +127,6 @@ case_each_port_of_a_node_has_one_owner() {
     _port_tenants_create
     _port_of_a_namespace_stays
     _port_of_a_deleted_service_stays
+    _port_moves_from_an_ingress_to_a_service
     _port_of_the_host_stays
 }

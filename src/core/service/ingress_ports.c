@@ -1,8 +1,11 @@
 /* Reserves the Ingress host ports, so that Services newer than the oldest Ingress cannot use
  * them. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/text.h"
+#include "service/port_requests.h"
 #include "src/core/service/services_internal.h"
 #include "store/quarantine.h"
 
@@ -76,6 +79,27 @@ size_t services_read_ingresses(struct services *services, const struct store *st
 bool services_have_routes(const struct services *services)
 {
     return services->ingress_wall_ms != 0;
+}
+
+bool services_routes_namespace(const struct services *services, char *ret_name, size_t size_bytes)
+{
+    const struct ingress_table *table = &services->ingresses;
+    ret_name[0] = '\0';
+    for (size_t i = 0; i < table->records_count;) {
+        const struct ingress_record *record = table->records[i++];
+        char next[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!ingress_record_needs_ports(record))
+            continue;
+        if (ret_name[0] != '\0' && !string_equal(ret_name, record->namespace_name)) {
+            ret_name[0] = '\0';
+            return true;
+        }
+        snprintf(ret_name, size_bytes, "%s", record->namespace_name);
+        /* Skip the other keys with this kind and namespace. '0' is the character after '/'. */
+        TEXT_FORMAT(next, "%.*s0", (int)(strrchr(record->key, '/') - record->key), record->key);
+        i = ingress_table_index(table, next);
+    }
+    return ret_name[0] != '\0';
 }
 
 bool services_ingresses_use_port(const struct services *services, wall_ms_t wall_ms,

@@ -384,6 +384,26 @@ START_TEST(a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator)
 }
 END_TEST
 
+START_TEST(the_routes_have_one_namespace_or_several)
+{
+    static const char *const steps[][3] = {{"a", "x", "a"}, {"a", "y", "a"}, {"a0", "x", ""}};
+    char key[100], body[200], name[64];
+    struct world world = begin();
+    ck_assert(!services_routes_namespace(look(&world), name, sizeof(name)));
+    for (uint8_t i = 0; i < ARRAY_LENGTH(steps); i++) {
+        TEXT_FORMAT(key, "ingresses.networking.k8s.io/%s/%s", steps[i][0], steps[i][1]);
+        TEXT_FORMAT(body,
+                    "{'apiVersion':'networking.k8s.io/v1','kind':'Ingress','metadata':{'name':'%s',"
+                    "'namespace':'%s'},'spec':{}}",
+                    steps[i][1], steps[i][0]);
+        put_quoted(&world, key, (uint8_t)(9 + i), 30, body);
+        ck_assert(services_routes_namespace(look(&world), name, sizeof(name)));
+        ck_assert_str_eq(name, steps[i][2]);
+    }
+    end(&world);
+}
+END_TEST
+
 static const struct {
     const char *port, *taken;
 } agent_ports[] = {
@@ -801,6 +821,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
     tcase_add_loop_test(tcase, a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator,
                         0, ARRAY_LENGTH(handovers));
+    tcase_add_test(tcase, the_routes_have_one_namespace_or_several);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -34,5 +34,8 @@ bool services_routes_are_by_tenants(const struct services *services);
 /* Returns true if the proxy may have a port that a node still keeps for the namespace `owner`: an
  * Ingress or Gateway is that namespace's own, or an administrator's. O(n). */
 bool services_routes_may_take_port(const struct services *services, const char *owner);
+/* Writes the namespace of all served Ingresses and Gateways, or "" if they have several. Returns
+ * false if none is served. */
+bool services_routes_namespace(const struct services *services, char *ret_name, size_t size_bytes);
 
 #endif
