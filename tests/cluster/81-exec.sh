@@ -213,7 +213,8 @@ spec:
   runtimeClassName: plain
   terminationGracePeriodSeconds: 0
   containers:
-  - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'mkdir -p /tmp; httpd -p 127.0.0.1:81 -h /tmp; exec httpd -f -h /tmp']}
+  - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'mkdir -p /tmp; httpd -p 127.0.0.1:81 -h /tmp;
+      nc -ll -p 443 -e nc kubernetes.default 443 & exec httpd -f -h /tmp']}
 ---
 apiVersion: v1
 kind: Pod
@@ -231,6 +232,7 @@ YAML
         expect_equal "$name" "$(sha256sum <"$bytes")" "$(k "$name" get --raw "$pods/site/proxy/page" | sha256sum)"
     done
     expect_match "its loopback" "connection refused" "$(k m2 get --raw "$pods/site:81/proxy/page" || true)"
+    expect_soon_match 20 "TLS, which the pod passes to the API" "^ok" k m2 get --raw "$pods/https:site:443/proxy/livez"
     expect_match "no TLS" "ServiceUnavailable" "$(k m2 get --raw "$pods/https:site:80/proxy/page" || true)"
     expect_match "node metrics" 'pod="site"|node_cpu' "$(k m1 get --raw /api/v1/nodes/m2/proxy/metrics/cadvisor)"
     expect_soon 10 "an unknown handler" eval 'k m1 get pod sandboxed -o json | grep "no runtime for"'

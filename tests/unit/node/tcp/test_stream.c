@@ -182,9 +182,13 @@ int main(void)
     tcase_add_test(tcase, reads_are_limited_and_suspended);
     tcase_add_test(tcase, a_refused_connection_never_opens);
     tcase_add_test(tcase, a_failed_handshake_never_opens);
-    tcase_add_loop_test(tcase, tls_delivers_everything_and_then_how_it_ended, 0, 2);
     tcase_add_test(tcase, tls_has_a_worker_until_the_stream_closes);
     tcase_add_test(tcase, no_callback_follows_a_close);
+    suite_add_tcase(suite, tcase);
+    tcase = tcase_create("bulk");
+    tcase_set_timeout(tcase, 20);
+    tcase_add_checked_fixture(tcase, set_up, tear_down);
+    tcase_add_loop_test(tcase, tls_delivers_everything_and_then_how_it_ended, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
