@@ -10,7 +10,8 @@
  *       ip saddr @nodes accept             # gateways: probes, Ingress
  *       ip daddr @unknown drop             # new pods and isolated namespaces
  *       ip daddr vmap @inbound-chains      # 10.1.2.7 : jump p-1
- *       ip daddr @inbound-pods drop }
+ *       ip daddr @inbound-pods drop
+ *       ip daddr @unknown drop }           # a commit has just blocked the pod
  *   chain p-1 { ip saddr @peers-2 tcp dport @ports-3 accept }   # one rule per grant
  *
  * A packet in flight during a commit can miss the map, or find a new chain still empty. It is
@@ -256,6 +257,7 @@ static void put_direction(struct nft *nft, bool outbound)
     nft_lookup_verdict(nft, directions[outbound].map, 0);
     nft_rule_end(nft);
     put_verdict(nft, chain, pod, directions[outbound].set, NF_DROP);
+    put_verdict(nft, chain, pod, BLOCKED_SET, NF_DROP);
 }
 
 /* ---- Table */

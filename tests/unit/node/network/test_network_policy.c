@@ -373,6 +373,22 @@ START_TEST(updates_give_the_same_table_as_a_restart)
 }
 END_TEST
 
+/* The deleted rule stands for one that the packet passed just before the commit. */
+START_TEST(a_packet_that_meets_an_isolation_halfway_is_dropped)
+{
+    struct fixture fixture;
+    set_up(&fixture);
+    isolate(&fixture, false, NULL);
+    install(&fixture, &(struct podnet_tenant){.pods = {&fixture.ips[SERVER], 1}, .isolated = true},
+            1, NULL, 0);
+    ck_assert_int_eq(system("c='ip shoal0-policies inbound'; nft delete rule $c "
+                            "$(nft -a list chain $c | grep -m1 @unknown | cut -d# -f2)"),
+                     0);
+    ck_assert(!reaches(&fixture, FRIEND, &fixture.addresses[SERVER], 80));
+    tear_down(&fixture);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/network_policy");
@@ -387,6 +403,7 @@ int main(void)
     tcase_add_test(tcase, a_failed_update_replaces_the_table);
     tcase_add_test(tcase, no_pod_is_attached_while_the_table_is_missing);
     tcase_add_test(tcase, updates_give_the_same_table_as_a_restart);
+    tcase_add_test(tcase, a_packet_that_meets_an_isolation_halfway_is_dropped);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
