@@ -16,7 +16,7 @@
 #define PORT_COST     16
 #define ENDPOINT_COST 8
 /* Limits on the kernel's load balancing buckets for one address and port
- * (node/network/service_rules.c). */
+ * (node/network/services/service_rules.c). */
 #define BUCKETS_PER_ENDPOINT 32
 #define BUCKETS_MAX          1024
 

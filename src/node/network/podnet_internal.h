@@ -288,6 +288,11 @@ int podnet_write_service_routes(struct podnet *podnet, struct error *error);
 /* ---- service_backends.c */
 void podnet_free_frontends(struct podnet *podnet);
 
+/* ---- frontend_writer.c */
+/* Rewrites the whole table, without interrupting any frontend. */
+int podnet_write_frontends(struct podnet *podnet, struct error *error);
+int podnet_remove_frontends(struct podnet *podnet, struct error *error);
+
 /* ---- service_rules.c */
 struct nft;
 void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES]);
@@ -298,11 +303,11 @@ bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16
 void podnet_put_loopback_rules(const struct podnet *podnet, struct nft *nft, const char *set);
 void podnet_redirect_dns(struct nft *nft, const char *chain, uint32_t gateway, uint16_t port);
 uint16_t podnet_find_dns_port(const struct podnet *podnet);
-/* Rewrites the whole table atomically. */
-int podnet_write_frontends(struct podnet *podnet, struct error *error);
-int podnet_remove_frontends(struct podnet *podnet, struct error *error);
-/* Commits and frees `nft`. */
-int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error);
+/* The ways to pass packets to the hold queue, in the order in which they are tried. */
+enum queue_rule { QUEUE_RULE_NATIVE, QUEUE_RULE_XTABLES, QUEUE_RULE_NONE };
+/* Replaces the table with one that has no frontends. */
+void podnet_put_services_table(const struct podnet *podnet, struct nft *nft,
+                               enum queue_rule queue_rule);
 uint32_t podnet_buckets_for(size_t backends_count);
 /* Adds or deletes one bucket's map element. */
 void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add);

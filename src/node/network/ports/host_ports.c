@@ -85,6 +85,16 @@ static bool is_same_port(const struct port_owner *a, const struct port_owner *b)
            string_equal(a->namespace_name, b->namespace_name);
 }
 
+bool podnet_is_loopback_backend(const struct frontend *frontends, size_t count, uint32_t ip)
+{
+    for (const struct frontend *at = frontends; count > 0; at++, count--)
+        for (uint32_t i = 0; at->ip == INADDR_LOOPBACK && !at->masqueraded && i < at->buckets_count;
+             i++)
+            if (at->buckets[i].ip == ip)
+                return true;
+    return false;
+}
+
 bool podnet_publishes_loopback(const struct podnet *podnet, uint32_t ip)
 {
     for (size_t i = 0; i < podnet->published_count; i++) {

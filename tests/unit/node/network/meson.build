@@ -11,7 +11,7 @@ foreach name : ['floating', 'forwarding', 'loopback', 'network_policy', 'pod_rul
   'service_rules', 'tunnel']
   test('node/network/' + name,
     executable('test_network_' + name, 'test_' + name + '.c', link_whole: network_netns,
-      c_args: gnu_source, link_args: name == 'service_rules' ? ['-Wl,--wrap=bind'] : [],
+      c_args: gnu_source, link_args: name == 'service_rules' ? ['-Wl,--wrap=bind,--wrap=nft_commit'] : [],
       dependencies: [network_test_deps, jansson_dep]),
     suite: 'integration', timeout: 120)
 endforeach

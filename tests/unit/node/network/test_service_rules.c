@@ -14,6 +14,7 @@
 #include "network/dns_port.h"
 #include "network/floating_addresses.h"
 #include "network/holding.h"
+#include "src/node/network/nft.h"
 #include "src/node/network/podnet_internal.h"
 #include "tests/unit/node/network/netns.h"
 
@@ -1022,6 +1023,57 @@ START_TEST(connections_to_frontends_are_active_until_they_are_long_silent)
 }
 END_TEST
 
+#define LARGE_COUNT 20
+static struct fixture *serving; /* If set, its frontends must work after each transaction. */
+static size_t commit_bytes_max, failed_commits_count;
+
+__typeof__(nft_commit) __real_nft_commit, __wrap_nft_commit;
+int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
+{
+    if (nft->messages.size_bytes > commit_bytes_max)
+        commit_bytes_max = nft->messages.size_bytes;
+    const int result = __real_nft_commit(nft, socket, error);
+    failed_commits_count += result < 0 && strstr(nft->table, "services") != NULL;
+    for (uint16_t port = 8000; serving != NULL && port < 8000 + LARGE_COUNT; port++)
+        (void)share_of_first(serving, serving->node, &serving->virtual_address, port, 1);
+    return result;
+}
+
+START_TEST(large_changes_use_small_transactions)
+{
+    struct fixture fixture;
+    struct podnet_frontend frontends[LARGE_COUNT];
+    struct podnet_backend backends[40];
+    const struct podnet_owner owner = {
+        .id = {1}, .frontends = frontends, .frontends_count = LARGE_COUNT};
+    set_up(&fixture, SOCK_STREAM);
+    for (size_t i = 0; i < ARRAY_LENGTH(backends); i++)
+        backends[i] = fixture.backends[i % PODS_COUNT];
+    for (size_t i = 0; i < LARGE_COUNT; i++) {
+        frontends[i] = virtual_port(&fixture, ARRAY_LENGTH(backends));
+        frontends[i].port = (uint16_t)(8000 + i);
+        frontends[i].backends = backends;
+    }
+    ck_assert_int_eq(podnet_set_frontends(fixture.network, &owner, 1, &ERROR_INIT), 0);
+    serving = &fixture;
+    podnet_begin_frontends(fixture.network);
+    ck_assert_int_eq(podnet_set_frontends(fixture.network, &owner, 1, &ERROR_INIT), 0);
+    ck_assert_int_eq(podnet_sync_frontends(fixture.network, &ERROR_INIT), 0);
+    serving = NULL;
+    for (size_t i = 0; i < LARGE_COUNT; i++)
+        ck_assert_int_ne(share_of_first(&fixture, fixture.client, &fixture.virtual_address,
+                                        frontends[i].port, 40) %
+                             40,
+                         0);
+    netns_enter(fixture.node);
+    set(&fixture, 1, NULL); /* The kernel rejects this if an element is missing. */
+    ck_assert_int_ne(system("nft list map ip shoal0-services buckets | grep -q elements"), 0);
+    ck_assert_uint_eq(failed_commits_count, 0);
+    ck_assert_uint_lt(commit_bytes_max, 512 << 10);
+    tear_down(&fixture);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/service_rules");
@@ -1060,6 +1112,7 @@ int main(void)
     tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);
     tcase_add_loop_test(tcase, a_held_connection_reaches_the_first_backend, 0, 3);
     tcase_add_test(tcase, connections_to_frontends_are_active_until_they_are_long_silent);
+    tcase_add_test(tcase, large_changes_use_small_transactions);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

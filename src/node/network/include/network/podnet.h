@@ -218,8 +218,8 @@ struct podnet_owner {
     size_t frontends_count;
     const char *namespace_name;
 };
-/* Replaces the frontends of `owners`. Each changes atomically, and all that take or free an address
- * change together. No two may end up with the same address and port. Existing connections continue,
+/* Replaces the frontends of `owners`. Each frontend changes atomically, and so does a small
+ * update. No two may end up with the same address and port. Existing connections continue,
  * and UDP clients of a removed backend get a new backend. If an ID occurs more than once, the last
  * entry counts. Takes 0.2 ms per changed backend, however many there are in total. */
 int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,

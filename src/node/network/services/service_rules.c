@@ -90,9 +90,6 @@ static const struct nft_set held_set = {
     .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
     .key_bytes = 12};
 
-/* The ways to pass packets to the hold queue, in the order in which they are tried. */
-enum queue_rule { QUEUE_RULE_NATIVE, QUEUE_RULE_XTABLES, QUEUE_RULE_NONE };
-
 static const struct nft_chain chains[] = {
     {.name = "virtual"},
     {.name = "node"},
@@ -426,77 +423,21 @@ void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTEN
     snprintf(name, FRONTENDS_NAME_BYTES, "%s-services", podnet->name);
 }
 
-int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error)
+void podnet_put_services_table(const struct podnet *podnet, struct nft *nft,
+                               enum queue_rule queue_rule)
 {
-    int result = podnet->rules_socket == NULL
-                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
-                     : nft_commit(nft, podnet->rules_socket, error);
-    nft_fini(nft);
-    return result < 0 ? error_prefix(error, "Services") : 0;
-}
-
-static int write_services_table(struct podnet *podnet, enum queue_rule queue_rule,
-                                struct error *error)
-{
-    char name[FRONTENDS_NAME_BYTES];
-    struct nft nft;
-    podnet_name_frontends(podnet, name);
-    nft_init(&nft, name);
-    nft_table_delete(&nft);
-    nft_table(&nft);
-    nft_set(&nft, &buckets_map);
-    nft_set(&nft, &masqueraded_set);
-    nft_set(&nft, &addresses_map);
-    nft_set(&nft, &masqueraded_addresses_set);
-    nft_set(&nft, &held_set);
-    podnet_put_affinity_maps(&nft);
-    podnet_put_source_sets(&nft);
+    nft_table_delete(nft);
+    nft_table(nft);
+    nft_set(nft, &buckets_map);
+    nft_set(nft, &masqueraded_set);
+    nft_set(nft, &addresses_map);
+    nft_set(nft, &masqueraded_addresses_set);
+    nft_set(nft, &held_set);
+    podnet_put_affinity_maps(nft);
+    podnet_put_source_sets(nft);
     for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
-        nft_chain(&nft, &chains[i]);
-    put_rules(podnet, &nft, queue_rule);
-    for (size_t i = 0; i < podnet->frontends_count; i++) {
-        for (uint32_t j = 0; j < podnet->frontends[i].buckets_count; j++)
-            podnet_put_bucket(&nft, &podnet->frontends[i], j, true);
-        if (podnet->frontends[i].masqueraded)
-            podnet_put_masqueraded(&nft, &podnet->frontends[i], true);
-        if (podnet->frontends[i].restricted)
-            podnet_put_sources(&nft, &podnet->frontends[i], true);
-        if (podnet->frontends[i].held)
-            podnet_put_held(&nft, &podnet->frontends[i], true);
-        if (podnet->frontends[i].sticky_timeout_s > 0)
-            podnet_put_timeout(&nft, &podnet->frontends[i], true);
-    }
-    return podnet_commit_frontends(podnet, &nft, error);
-}
-
-int podnet_write_frontends(struct podnet *podnet, struct error *error)
-{
-    for (enum queue_rule rule = 0; rule < QUEUE_RULE_NONE && podnet->hold_queue != 0; rule++) {
-        struct error ignored = ERROR_INIT;
-        podnet->lacks_queues = write_services_table(podnet, rule, &ignored) < 0;
-        if (!podnet->lacks_queues)
-            return 0;
-    }
-    int result = write_services_table(podnet, QUEUE_RULE_NONE, error);
-    if (result < 0 && error->code == ERROR_NOT_FOUND)
-        return error_set(
-            error, ERROR_UNSUPPORTED,
-            "Services require kernel modules, and the kernel lacks one of: nft_chain_nat, nft_nat, "
-            "nft_fib_ipv4, nft_numgen, nft_hash, nft_reject_ipv4");
-    return result;
-}
-
-int podnet_remove_frontends(struct podnet *podnet, struct error *error)
-{
-    char name[FRONTENDS_NAME_BYTES];
-    struct nft nft;
-    if (podnet->rules_socket == NULL)
-        return 0;
-    podnet_name_frontends(podnet, name);
-    nft_init(&nft, name);
-    nft_table_delete(&nft);
-    podnet->frontends_synced = false;
-    return podnet_commit_frontends(podnet, &nft, error);
+        nft_chain(nft, &chains[i]);
+    put_rules(podnet, nft, queue_rule);
 }
 
 bool podnet_is_frontends_table(const struct podnet *podnet, const char *table)

@@ -8,18 +8,12 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "src/node/network/nft.h"
-#include "src/node/network/podnet_internal.h"
+#include "src/node/network/services/frontend_writer.h"
 
-/* Until a transaction ends, the kernel keeps a notification of about 8 KB for each element. */
+/* The lock is released after this many owners, so that pods can be attached. */
 #define TRANSACTION_OWNERS_MAX 16
 
 /* ---- Buckets */
-
-static bool is_same_backend(const struct podnet_backend *a, const struct podnet_backend *b)
-{
-    return a->ip == b->ip && a->port == b->port;
-}
 
 /* Gives each backend an even share while reassigning as few buckets as possible. */
 static void spread(const struct podnet_frontend *wanted, const struct podnet_backend *before,
@@ -136,31 +130,6 @@ static struct frontend build_frontend(const uint8_t owner[static 16],
     return frontend;
 }
 
-/* Returns true if bucket `index` is unchanged. */
-static bool keeps_bucket(const struct frontend *before, const struct frontend *after,
-                         uint32_t index)
-{
-    return before != NULL && after != NULL && before->buckets_count == after->buckets_count &&
-           before->inside_only == after->inside_only && before->sticky == after->sticky &&
-           is_same_backend(&before->buckets[index], &after->buckets[index]);
-}
-
-static bool keeps_timeout(const struct frontend *before, const struct frontend *after)
-{
-    return before != NULL && after != NULL && before->inside_only == after->inside_only &&
-           before->sticky_timeout_s == after->sticky_timeout_s;
-}
-
-static bool keeps_sources(const struct frontend *before, const struct frontend *after)
-{
-    bool same = before != NULL && after != NULL && before->restricted == after->restricted &&
-                before->sources_count == after->sources_count;
-    for (size_t i = 0; same && i < before->sources_count; i++)
-        same = before->sources[i].network == after->sources[i].network &&
-               before->sources[i].prefix_bits == after->sources[i].prefix_bits;
-    return same;
-}
-
 /* Resizes the `old_count` entries at `place` to `count` entries. */
 static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t count)
 {
@@ -198,9 +167,7 @@ struct change {
     size_t old_count, new_count;
 };
 
-/* Computes a change and queues its deletions. All deletions precede all additions, because an
- * address may move between owners. */
-static struct change begin(struct podnet *podnet, struct nft *nft, const struct podnet_owner *owner,
+static struct change begin(struct podnet *podnet, const struct podnet_owner *owner,
                            bool *knows_ports)
 {
     size_t place = index_of(podnet, owner->id);
@@ -226,52 +193,39 @@ static struct change begin(struct podnet *podnet, struct nft *nft, const struct 
         else
             free_frontend(&after);
     }
-    for (size_t i = 0; i < change.old_count; i++) {
-        const struct frontend *before = &change.old[i];
-        const struct frontend *after = find_same(change.new, change.new_count, before);
-        for (uint32_t j = 0; j < before->buckets_count; j++)
-            if (!keeps_bucket(before, after, j))
-                podnet_put_bucket(nft, before, j, false);
-        if (before->masqueraded && (after == NULL || !after->masqueraded))
-            podnet_put_masqueraded(nft, before, false);
-        if (before->held && (after == NULL || !after->held))
-            podnet_put_held(nft, before, false);
-        if (before->sticky_timeout_s > 0 && !keeps_timeout(before, after))
-            podnet_put_timeout(nft, before, false);
-        if (before->restricted && !keeps_sources(before, after))
-            podnet_put_sources(nft, before, false);
-    }
     return change;
 }
 
-static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[static 16],
-                   const struct change *change)
+static void finish(struct podnet *podnet, const uint8_t id[static 16], const struct change *change)
 {
     size_t place = index_of(podnet, id);
-    for (size_t i = 0; i < change->new_count; i++) {
-        const struct frontend *after = &change->new[i];
-        const struct frontend *before = find_same(change->old, change->old_count, after);
-        for (uint32_t j = 0; j < after->buckets_count; j++)
-            if (!keeps_bucket(before, after, j))
-                podnet_put_bucket(nft, after, j, true);
-        if (after->masqueraded && (before == NULL || !before->masqueraded))
-            podnet_put_masqueraded(nft, after, true);
-        if (after->held && (before == NULL || !before->held))
-            podnet_put_held(nft, after, true);
-        if (after->sticky_timeout_s > 0 && !keeps_timeout(before, after))
-            podnet_put_timeout(nft, after, true);
-        if (after->restricted && !keeps_sources(before, after))
-            podnet_put_sources(nft, after, true);
-    }
     resize(podnet, place, change->old_count, change->new_count);
     if (change->new_count > 0)
         memcpy(&podnet->frontends[place], change->new, change->new_count * sizeof(change->new[0]));
 }
 
+/* Frontends are removed first, because an address may move between owners. */
+static int write_changes(struct podnet *podnet, const struct change *changes, size_t count,
+                         struct error *error)
+{
+    struct frontend_writer writer;
+    frontend_writer_init(&writer, podnet, error);
+    for (const struct change *change = changes; change < changes + count; change++)
+        for (size_t i = 0; i < change->old_count; i++)
+            if (find_same(change->new, change->new_count, &change->old[i]) == NULL)
+                frontend_writer_replace(&writer, &change->old[i], NULL);
+    for (const struct change *change = changes; change < changes + count; change++)
+        for (size_t i = 0; i < change->new_count; i++)
+            frontend_writer_replace(&writer,
+                                    find_same(change->old, change->old_count, &change->new[i]),
+                                    &change->new[i]);
+    return frontend_writer_finish(&writer);
+}
+
 static bool has_lost_buckets(const struct frontend *before, const struct frontend *after)
 {
     for (uint32_t i = 0; before != NULL && i < before->buckets_count; i++)
-        if (!keeps_bucket(before, after, i))
+        if (!frontend_keeps_bucket(before, after, i))
             return true;
     return false;
 }
@@ -329,16 +283,6 @@ static int route_changes(struct podnet *podnet, const struct change *changes, si
     return 0;
 }
 
-bool podnet_is_loopback_backend(const struct frontend *frontends, size_t count, uint32_t ip)
-{
-    for (const struct frontend *at = frontends; count > 0; at++, count--)
-        for (uint32_t i = 0; at->ip == INADDR_LOOPBACK && !at->masqueraded && i < at->buckets_count;
-             i++)
-            if (at->buckets[i].ip == ip)
-                return true;
-    return false;
-}
-
 /* Lets the new backends of 127.0.0.1 reply, as podnet_connect_link() does. A pod whose link is
  * missing is exiting. */
 static void route_loopback(const struct podnet *podnet, const struct change *change)
@@ -385,24 +329,18 @@ static size_t list_distinct(const struct podnet_owner *all, size_t all_count,
 static int commit_owners(struct podnet *podnet, const struct podnet_owner *const *distinct,
                          size_t count, struct error *error)
 {
-    char name[FRONTENDS_NAME_BYTES];
-    struct nft nft;
     MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, count + 1);
     bool knows_ports = false;
     int result = 0;
     pthread_mutex_lock(&podnet->lock);
-    podnet_name_frontends(podnet, name);
-    nft_init(&nft, name);
     for (size_t i = 0; i < count; i++)
-        changes[i] = begin(podnet, &nft, distinct[i], &knows_ports);
+        changes[i] = begin(podnet, distinct[i], &knows_ports);
     for (size_t i = 0; i < count; i++) {
-        finish(podnet, &nft, distinct[i]->id, &changes[i]);
+        finish(podnet, distinct[i]->id, &changes[i]);
         route_loopback(podnet, &changes[i]);
     }
-    if (!podnet->frontends_synced) /* podnet_sync_frontends() writes the changes later. */
-        nft_fini(&nft);
     /* If the update fails, another program has modified the table, so rewrite it. */
-    else if (podnet_commit_frontends(podnet, &nft, error) < 0)
+    if (podnet->frontends_synced && write_changes(podnet, changes, count, &ERROR_INIT) < 0)
         result = podnet_write_frontends(podnet, error);
     if (podnet->frontends_synced && result == 0)
         result = route_changes(podnet, changes, count, error);
