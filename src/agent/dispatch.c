@@ -36,6 +36,7 @@
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
     bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers, backends;
+    bool frontends;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -44,7 +45,7 @@ static const struct dependents {
                            .pull_credentials = true,
                            .ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
-    [MODEL_KIND_NAMESPACE] = {.pod_files = true},
+    [MODEL_KIND_NAMESPACE] = {.pod_files = true, .frontends = true},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
@@ -79,6 +80,8 @@ static void update_dependents(struct agent *agent, const char *text)
         pod_object_changed(agent, text);
     if (dependents->pod_files)
         configs_object_changed(agent, text);
+    if (dependents->frontends)
+        services_namespace_changed(agent, key.name);
     if (dependents->clones)
         volume_clone_check_soon(agent);
     if (dependents->challenges)

@@ -118,6 +118,30 @@ _port_of_a_backend_is_no_conflict() {
     expect_soon_match 45 "a Service for the same port" '^$' _port_conflicts
 }
 
+_port_on_loopback() { machine_exec m1 curl -s -m 3 http://127.0.0.1:32088/ || echo nobody; }
+_port_table_handle() { machine_exec m1 nft -a list table ip shoal0-services | sed -n 1p; }
+case_ports_of_services_change_without_a_new_table() {
+    local handle label=pod-security.kubernetes.io/enforce
+    given_disposable_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    mkdir -p "$MACHINES_DIR/shared/host"
+    echo host >"$MACHINES_DIR/shared/host/index.html"
+    _port_host_serves 8088
+    _port_leads_to 8088 host
+    machine_exec m1 shoal create namespace edge
+    machine_exec m1 shoal label namespace edge "$label=privileged"
+    _port_server edge web 0 1 | machine_exec m1 shoal apply -f -
+    _port_balancer edge 8088 | sed 's/targetPort: 80/&, nodePort: 32088/' | machine_exec m2 shoal apply -f -
+    expect_soon_match 45 "the conflict" 8088 _port_conflicts
+    expect_soon_match 45 "the node port on 127.0.0.1" edge _port_on_loopback
+    handle=$(_port_table_handle)
+    machine_signal m1 host-8088 KILL
+    _port_leads_to 8088 edge
+    machine_exec m1 shoal label --overwrite namespace edge "$label=baseline"
+    expect_soon_match 10 "that port without the privilege" nobody _port_on_loopback
+    expect_equal "the table" "$handle" "$(_port_table_handle)"
+}
+
 case_each_port_of_a_node_has_one_owner() {
     given_disposable_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1

@@ -7,6 +7,7 @@
 #include "base/arena.h"
 #include "base/backoff.h"
 #include "base/integer.h"
+#include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -42,6 +43,8 @@ struct service_feed {
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
     json_t *conflicts;  /* For each "namespace/name" that lacks a port, why. */
+    json_t *namespaces; /* Keys. The next batch has all of their Services. */
+    bool has_failed;    /* Since the last retry. */
     bool has_api;       /* A batch has had the API Service. */
     bool was_installed; /* A batch has reached the kernel. */
     /* The `core_routing_sequence` of the last batch, the kernel, the ingress proxy and the last
@@ -83,11 +86,18 @@ static void work(void *context)
 
 static void wake(struct service_feed *feed);
 
+/* A tenant can cause a conflict, so only a failure rewrites the whole table. */
 static void on_retry(uv_timer_t *timer)
 {
     struct service_feed *feed = timer->data;
-    feed->revision = 0;
-    feed->settled = false;
+    JSON_OBJECT_FOREACH (name, conflict, feed->conflicts) {
+        MEM_AUTO char *namespace_name = mem_strndup(name, strcspn(name, "/"));
+        json_object_set_new(feed->namespaces, namespace_name, json_true());
+    }
+    if (feed->has_failed)
+        feed->revision = 0;
+    feed->has_failed = feed->settled = false;
+    feed->changed = true;
     wake(feed);
 }
 
@@ -169,6 +179,7 @@ static void on_worked(void *context)
     agent_failure(feed->agent, "ConnectionsNotHeld",
                   "connections from this node cannot wake workloads", &feed->hold_error);
     feed->settled = feed->settle && !failed;
+    feed->has_failed |= failed;
     if (failed)
         uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
     else
@@ -215,9 +226,11 @@ static bool fill_batch(struct service_feed *feed, const struct services *service
                                                                   frontends_add_service, batch));
     if (batch->begin)
         services_each(services, NULL, frontends_add_service, batch);
-    for (void *at = json_object_iter(on_demand); at != NULL && !batch->begin;
-         at = json_object_iter_next(on_demand, at))
-        services_each(services, json_object_iter_key(at), frontends_add_service, batch);
+    json_object_update(feed->namespaces, on_demand);
+    if (!batch->begin)
+        JSON_OBJECT_FOREACH (name, none, feed->namespaces)
+            services_each(services, name, frontends_add_service, batch);
+    json_object_clear(feed->namespaces);
     for (const struct service *outdated; (outdated = on_demand_next_outdated(feed->agent)) != NULL;)
         (void)frontends_add_service(batch, outdated);
     if (reads_members || batch->begin)
@@ -285,6 +298,14 @@ void services_autoscaling_changed(struct agent *agent, const char *namespace_nam
     services_changed(agent);
 }
 
+void services_namespace_changed(struct agent *agent, const char *name)
+{
+    if (agent->network->services == NULL)
+        return;
+    json_object_set_new(agent->network->services->namespaces, name, json_true());
+    services_changed(agent);
+}
+
 void services_member_changed(struct agent *agent)
 {
     if (agent->network->services == NULL)
@@ -340,6 +361,7 @@ void services_open(struct agent *agent)
     feed->agent = feed->batch.agent = agent;
     feed->batch.is_host_address = floating_is_host_address;
     feed->conflicts = json_object();
+    feed->namespaces = json_object();
     feed->retry_ms = RETRY_MS;
     arena_init(&feed->batch.arena, SIZE_MAX);
     loop_timer_init(agent, &feed->timer, feed);
@@ -386,6 +408,7 @@ void services_release(struct agent *agent)
     mem_free(feed->batch.owners);
     mem_free(feed->batch.names);
     json_decref(feed->conflicts);
+    json_decref(feed->namespaces);
     mem_free(feed->batch.spared.ips);
     mem_free(feed);
     agent->network->services = NULL;

@@ -25,6 +25,8 @@ bool services_are_installed(const struct agent *agent);
 uint32_t services_dns_ip(const struct agent *agent);
 /* Schedules an update of all Services, because the host's own addresses have changed. */
 void services_reinstall(struct agent *agent);
+/* The labels of a Namespace decide which ports of the node its Services may use. */
+void services_namespace_changed(struct agent *agent, const char *name);
 /* Call `services_release` after the event loop has stopped, and before the pod network is closed.
  */
 void services_close(struct agent *agent);
