@@ -16,6 +16,7 @@
 #include "model/pod/config_refs.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
+#include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
 #include "src/agent/pods/pod_images.h"
@@ -72,9 +73,9 @@ static int read_object(struct agent *agent, const struct model_pod *spec, const 
     if (!model_config_object(spec, name, &key))
         return 0;
     const struct store_object *object = core_get(agent->core, model_key_format(&key, text));
-    if (object == NULL)
+    if (object == NULL && !core_is_quarantined(agent->core, text))
         return 0;
-    *size_bytes += object->body.size_bytes;
+    *size_bytes += object != NULL ? object->body.size_bytes : 0;
     if (*size_bytes > OBJECTS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the ConfigMaps and Secrets of a pod are limited to %zu MiB in total; put "
@@ -169,15 +170,18 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     return result < 0 ? error_prefix(error, "volume %s", volume->name) : 0;
 }
 
+/* A volume that fails must not keep the others outdated, least of all the token. */
 static int write_volumes(const struct agent *agent, int pod_fd, const struct podspec *podspec,
                          struct share_usage share, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
+    int result = 0;
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
-            write_volume(agent, pod_fd, podspec, &spec->volumes[i], &share, error) < 0)
-            return -1;
-    return 0;
+            write_volume(agent, pod_fd, podspec, &spec->volumes[i], &share,
+                         result == 0 ? error : &ERROR_INIT) < 0)
+            result = -1;
+    return result;
 }
 
 /* ---- Writing many files in a job, one pod at a time */

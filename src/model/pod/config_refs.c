@@ -196,7 +196,10 @@ int model_config_check_volume(const struct model_volume *volume, const json_t *c
 {
     for (size_t i = 0; i < volume->items_count; i++) {
         const struct model_volume_item *item = &volume->items[i];
-        if (item->value.object != NULL && !item->value.optional &&
+        /* An optional object may be missing, but not unreadable. */
+        if (item->value.object != NULL &&
+            (!item->value.optional ||
+             json_is_string(json_object_get(configs, item->value.object))) &&
             require_key(configs, item->value.object, item->path != NULL ? item->value.key : NULL,
                         true, error) < 0)
             return -1;

@@ -12,10 +12,12 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/config_refs.h"
+#include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/pods_internal.h"
 #include "src/agent/pods/service_account.h"
+#include "src/agent/podspec/objects.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/state/crash_quarantine.h"
 #include "tests/lib/privileges.h"
@@ -47,25 +49,35 @@ static struct agent_pod *add_pod(const char *key)
     return pod;
 }
 
-/* Writes the pod's volume with this name, from a Secret that has `size_bytes` times `letter`. */
-static enum error_code write_secret(struct agent_pod *pod, const char *volume, size_t size_bytes,
-                                    char letter)
+static struct podspec *new_podspec(const struct agent_pod *pod, const char *volume)
 {
     struct error error = ERROR_INIT;
     buf_auto_t body = BUF_INIT;
     buf_printf(&body,
                "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"p\",\"namespace\":"
                "\"n\"},\"spec\":{\"containers\":[{\"image\":\"i\",\"name\":\"c\"}],\"volumes\":[{"
-               "\"name\":\"%s\",\"secret\":{\"secretName\":\"s\"}}]}}",
+               "\"name\":\"%s\",\"secret\":{\"secretName\":\"s\"}},"
+               "{\"configMap\":{\"name\":\"c\",\"optional\":true},\"name\":\"last\"}]}}",
                volume);
     struct podspec *podspec = podspec_new((struct bytes){body.data, body.size_bytes}, &error);
     ck_assert_msg(podspec != NULL, "%s", error.message);
+    pod_id_format(pod->uid, podspec->id);
+    return podspec;
+}
+
+/* Writes the pod's volume with this name, from a Secret that has `size_bytes` times `letter`. */
+static enum error_code write_secret(struct agent_pod *pod, const char *volume, size_t size_bytes,
+                                    char letter)
+{
+    struct error error = ERROR_INIT;
+    struct podspec *podspec = new_podspec(pod, volume);
     const size_t base64_chars = size_bytes / 3 * 4;
     MEM_AUTO char *base64 = memset(mem_alloc(base64_chars + 1, 1), letter, base64_chars);
     json_auto_t *secret = json_pack("{s:s, s:{s:s}}", "kind", "Secret", "data", "key", base64);
     podspec->facts.configs = podspec->configs = json_object();
     model_config_put(podspec->configs, "secrets/s", secret);
-    pod_id_format(pod->uid, podspec->id);
+    json_auto_t *map = json_pack("{s:s, s:{s:s}}", "kind", "ConfigMap", "data", "key", "value");
+    model_config_put(podspec->configs, "configmaps/c", map);
     (void)configs_write(&agent, pod, &podspec, &error);
     podspec_free(podspec);
     return error.code;
@@ -91,15 +103,19 @@ END_TEST
 
 static uint8_t refreshed[4 * PODS_COUNT];
 static size_t refreshed_count;
+static bool is_calm, is_quarantined;
 
 __typeof__(quarantine_enter_pod) __wrap_quarantine_enter_pod;
 __typeof__(core_leave) __wrap_core_leave;
 __typeof__(agent_due) __wrap_agent_due;
 
-/* Each pod takes longer than the budget of an iteration, and meanwhile an object changes. */
+/* Unless `is_calm`, each pod exceeds the budget of an iteration, and meanwhile an object changes.
+ */
 bool __wrap_quarantine_enter_pod(struct agent *owner, const uint8_t pod_uid[static 16])
 {
     refreshed[refreshed_count++] = pod_uid[0];
+    if (is_calm)
+        return true;
     usleep(5000);
     configs_refresh(owner);
     return false;
@@ -180,6 +196,61 @@ START_TEST(changes_do_not_postpone_the_renewal_of_tokens)
 }
 END_TEST
 
+#define POD_DIRECTORY "/tmp/" PODSPEC_CONFIGS_NAME "/*"
+
+START_TEST(a_failed_volume_does_not_hold_back_the_next)
+{
+    struct agent_pod *pod = add_pod("n/p");
+    ck_assert_int_eq(mount(NULL, "/tmp/secrets", NULL, MS_REMOUNT, "size=64k"), 0);
+    ck_assert_int_eq(write_secret(pod, "v", MIB, 'a'), ERROR_LIMIT);
+    ck_assert_int_eq(system("test -f " POD_DIRECTORY "/last/key"), 0);
+}
+END_TEST
+
+__typeof__(core_is_quarantined) __wrap_core_is_quarantined;
+bool __wrap_core_is_quarantined(const struct core *core, const char *key)
+{
+    return is_quarantined;
+}
+
+START_TEST(a_quarantine_keeps_the_files_of_an_optional_volume)
+{
+    struct agent_pod *pod = add_pod("n/p");
+    struct podspec *podspec = new_podspec(pod, "v");
+    const struct podspec_place place = {.uid = pod->uid, .key = pod->key};
+    ck_assert_int_eq(write_secret(pod, "v", 3, 'a'), ERROR_NONE);
+    is_quarantined = _i == 1;
+    configs_note_inputs(pod, &podspec->spec);
+    ck_assert_int_eq(configs_read(&agent, podspec, &place, &ERROR_INIT), 0);
+    podspec->facts.configs = podspec->configs;
+    ck_assert_int_eq(configs_write(&agent, pod, &podspec, &ERROR_INIT), 0);
+    ck_assert((system("test -f " POD_DIRECTORY "/last/key") == 0) == is_quarantined);
+    podspec_free(podspec);
+}
+END_TEST
+
+/* An adopted pod has no inputs until its description has been read. */
+START_TEST(unreadable_files_are_retried_after_any_change)
+{
+    static const struct {
+        const char *damage;
+        bool is_retried;
+    } cases[] = {
+        {"d=$(echo " POD_DIRECTORY ") && rm -r $d && touch $d", true},
+        {"truncate -s0 " POD_DIRECTORY "/" CONFIGS_DESCRIPTION, true},
+        {"rm -r " POD_DIRECTORY, false},
+        {"rm " POD_DIRECTORY "/" CONFIGS_DESCRIPTION, false},
+    };
+    ck_assert_int_eq(write_secret(add_pod("n/p"), "v", 3, 'a'), ERROR_NONE);
+    ck_assert_int_eq(system(cases[_i].damage), 0);
+    is_calm = true;
+    configs_refresh(&agent);
+    while (refreshed_count == 0)
+        uv_run(agent.loop, UV_RUN_ONCE);
+    ck_assert(updates_first_pod("configmaps/m/other") == cases[_i].is_retried);
+}
+END_TEST
+
 int main(void)
 {
     if (!test_is_privileged("all tests"))
@@ -192,6 +263,9 @@ int main(void)
     tcase_add_test(tcase, constant_changes_do_not_starve_the_last_pods);
     tcase_add_test(tcase, a_pod_is_updated_for_what_it_reads);
     tcase_add_test(tcase, changes_do_not_postpone_the_renewal_of_tokens);
+    tcase_add_test(tcase, a_failed_volume_does_not_hold_back_the_next);
+    tcase_add_loop_test(tcase, a_quarantine_keeps_the_files_of_an_optional_volume, 0, 2);
+    tcase_add_loop_test(tcase, unreadable_files_are_retried_after_any_change, 0, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
