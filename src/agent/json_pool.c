@@ -8,6 +8,8 @@
 #include <sys/mman.h>
 #include <sys/queue.h>
 
+#include "base/assert.h"
+
 /* Class i has blocks of (i + 1) * STEP_BYTES. Larger blocks come from malloc(), as do all blocks
  * while every slab is in use. */
 #define STEP_BYTES    8
@@ -48,6 +50,7 @@ static void slab_free_block(struct block *block)
 {
     const size_t offset = (size_t)((uint8_t *)block - json_pool.memory);
     struct slab *slab = &json_pool.slabs[offset / SLAB_BYTES];
+    ASSERT(slab->used_bytes > 0 && block != slab->freed); /* A double free. */
     if (slab_is_full(slab))
         LIST_INSERT_HEAD(&json_pool.partial[slab->block_bytes / STEP_BYTES - 1], slab, link);
     block->next = slab->freed;

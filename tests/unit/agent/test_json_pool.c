@@ -2,6 +2,7 @@
 #include <check.h>
 #include <jansson.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -83,6 +84,42 @@ START_TEST(printed_text_is_ordinary_memory)
 }
 END_TEST
 
+START_TEST(a_double_free_aborts)
+{
+    (void)allocate(8);
+    void *block = allocate(8);
+    release(block);
+    release(block);
+}
+END_TEST
+
+START_TEST(a_drained_slab_keeps_no_data)
+{
+    uint8_t *block = memset(allocate(64), 's', 64);
+    release(block);
+    (void)json_pool_drain();
+    ck_assert_ptr_null(memchr(block, 's', 64));
+}
+END_TEST
+
+static void *replace_block(void *block)
+{
+    release(block);
+    return allocate(64);
+}
+
+START_TEST(other_threads_leave_the_slabs_alone)
+{
+    pthread_t thread;
+    uint8_t *first = allocate(64);
+    void *other = NULL;
+    ck_assert_int_eq(pthread_create(&thread, NULL, replace_block, first), 0);
+    ck_assert_int_eq(pthread_join(thread, &other), 0);
+    ck_assert_ptr_eq(allocate(64), first + 64);
+    release(other);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/json_pool");
@@ -93,6 +130,9 @@ int main(void)
     tcase_add_test(tcase, new_blocks_are_adjacent_after_frees_in_any_order);
     tcase_add_test(tcase, another_thread_frees_more_than_the_pool_holds);
     tcase_add_test(tcase, printed_text_is_ordinary_memory);
+    tcase_add_test_raise_signal(tcase, a_double_free_aborts, SIGABRT);
+    tcase_add_test(tcase, a_drained_slab_keeps_no_data);
+    tcase_add_test(tcase, other_threads_leave_the_slabs_alone);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
