@@ -7,6 +7,11 @@ foreach name : ['device_rules', 'disk', 'linker_cache', 'policy', 'redirect', 'r
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach
 
+runtime_dir = meson.project_source_root() / 'src/node/runtime'
+test('node/runtime/memory_pressure', executable('test_runtime_memory_pressure', 'test_memory_pressure.c', runtime_codecs[0],
+  runtime_dir / 'metrics/memory_pressure.c', runtime_dir / 'policy/evict.c', c_args: runtime_test_args,
+  include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
+
 test('node/runtime/codec', executable('test_runtime_codec', 'test_codec.c', runtime_codecs[0],
   c_args: runtime_test_args + ['-DVECTORS_PATH="' + meson.current_source_dir() / 'codec_vectors.txt' + '"'],
   include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
