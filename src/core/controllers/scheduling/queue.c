@@ -119,11 +119,11 @@ static bool has_ample_room(const struct queue_pass *pass, const struct model_wor
     const struct reconcile_context *ctx = pass->ctx;
     const struct control_workload *workload = pass->workload;
     size_t missing_count = SPARE_NODES + workload->vacancies_count;
-    if (place_is_batch(spec) || spec->requests.extended_count > 0)
+    /* The plan below lacks the workload. One that has waited could lose its ticket in it. */
+    if (place_is_batch(spec) || spec->requests.extended_count > 0 || list->count < missing_count ||
+        place_account_has_waited(workload->account))
         return false;
-    for (uint32_t i = 0; i < workload->vacancies_count; i++)
-        if (workload->vacancies[i].room_boot_ms != 0)
-            return false;
+    ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
     for (size_t i = 0; missing_count > 0 && i + missing_count <= list->count; i++) {
         const struct place_room room =
             room_on_node(ctx->control, ctx->view, workload, spec, ordinal, list->nodes[i].node);

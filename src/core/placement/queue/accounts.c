@@ -204,6 +204,11 @@ uint32_t place_account_add(struct place_account *account, const struct place_dem
     return entry.number;
 }
 
+bool place_account_has_waited(const struct place_account *account)
+{
+    return account->has_waited;
+}
+
 void place_account_commit(struct place_account **account)
 {
     struct place_account *own = *account;

@@ -57,17 +57,22 @@ START_TEST(late_messages_in_a_congested_cluster_cause_no_duplicates)
 }
 END_TEST
 
-/* Only node 0 hears of the workload, so its slots stay vacant. */
-START_TEST(replicas_skip_the_queue_only_while_many_nodes_have_room)
+/* Only node 0 will hear of the workload, so its slots stay vacant. */
+static void begin_large_cluster(size_t pressed_count)
 {
-    const bool is_ample = _i == 0;
     world_fini(&world);
     world_init(&world, 70);
-    for (size_t i = 1; i <= (is_ample ? 2 : 5); i++)
+    for (size_t i = 1; i <= pressed_count; i++)
         world_press(&world, i, "disk pressure");
     world_run(&world, 5);
     for (size_t i = 1; i < world.nodes_count; i++)
         world.hold_updates[i] = true;
+}
+
+START_TEST(replicas_skip_the_queue_only_while_many_nodes_have_room)
+{
+    const bool is_ample = _i == 0;
+    begin_large_cluster(is_ample ? 2 : 5);
     world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
     world_run(&world, 20);
     const struct control *control = world.nodes[0].control;
@@ -761,6 +766,38 @@ START_TEST(generated_pod_names_are_valid_host_names)
 }
 END_TEST
 
+START_TEST(an_edit_keeps_a_waiting_workload_in_the_queue)
+{
+    begin_large_cluster(69);
+    world_press(&world, 0, "disk pressure");
+    world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
+    world_run(&world, 20);
+    for (size_t i = 1; i < world.nodes_count; i++)
+        world_press(&world, i, NULL);
+    world_run(&world, 20);
+    world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 2});
+    world_run(&world, 20);
+    ck_assert(!place_queue_is_empty(world.nodes[0].control->queue));
+}
+END_TEST
+
+START_TEST(a_replica_enters_the_queue_when_the_room_vanishes)
+{
+    begin_large_cluster(0);
+    world_press(&world, 0, "disk pressure");
+    world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
+    world_run(&world, 20);
+    const struct control *control = world.nodes[0].control;
+    ck_assert(place_queue_is_empty(control->queue));
+    for (size_t i = 1; i < world.nodes_count; i++)
+        world_press(&world, i, "disk pressure");
+    for (int i = 0; i < 100 && place_queue_is_empty(control->queue); i++)
+        world_run(&world, 10);
+    ck_assert(!place_queue_is_empty(control->queue));
+    ck_assert(workload_find(control, world.workload_uid)->vacancies[0].may_preempt);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/placement");
@@ -801,6 +838,8 @@ int main(void)
     tcase_add_test(tcase, late_messages_in_a_congested_cluster_cause_no_duplicates);
     tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
     tcase_add_loop_test(tcase, replicas_skip_the_queue_only_while_many_nodes_have_room, 0, 2);
+    tcase_add_test(tcase, an_edit_keeps_a_waiting_workload_in_the_queue);
+    tcase_add_test(tcase, a_replica_enters_the_queue_when_the_room_vanishes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -74,6 +74,8 @@ void place_account_charge(struct place_account *account, const struct wire_resou
 /* Returns the number of the entry that has the pods, from 1. That is an earlier one if it is alike.
  * O(nodes + entries of the account). */
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand);
+/* Returns true if a pod has found no place since the account last had no entries. */
+bool place_account_has_waited(const struct place_account *account);
 /* Ends an update. Frees the account, and sets it to NULL, if it has no pods. */
 void place_account_commit(struct place_account **account);
 /* Accepts a NULL account, and sets it to NULL. */
