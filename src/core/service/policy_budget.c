@@ -23,8 +23,8 @@ static const struct {
                      "its NetworkPolicies have too many different lists of peers and ports; merge "
                      "rules"},
     [POLICY_ELEMENTS] = {100000, 500000,
-                         "its NetworkPolicies name too many addresses; use fewer and wider "
-                         "ipBlocks"},
+                         "its NetworkPolicies name too many addresses; select fewer pods as "
+                         "peers, or use fewer and wider ipBlocks"},
 };
 
 /* A namespace with policies and local pods. */

@@ -475,6 +475,32 @@ START_TEST(the_agent_connects_only_where_a_pod_could)
 }
 END_TEST
 
+START_TEST(a_selector_for_too_many_pods_isolates_its_namespace)
+{
+    struct world world = begin();
+    uint8_t ip[16] = {[10] = 0xff, 0xff};
+    for (uint32_t i = 5; i < 100000; i++) {
+        struct wire_assignment assignment = make_assignment(10 + i / 100, 1, i, 255, 3, i);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        memcpy(ip + 12, &(uint32_t){htonl(0x0a900000 + i)}, 4);
+        assignment.workload_key = text_bytes(workloads[2].key);
+        assignment.ip = (struct bytes){ip, sizeof(ip)};
+        (void)put_assignment(world.store, 1, &assignment);
+    }
+    put_policy(&world, "p",
+               "'podSelector':{},'policyTypes':['Ingress'],'ingress':[{'from':[{'namespaceSelector'"
+               ":{}}]}]");
+    const struct policy_result full = compile(&world);
+    ck_assert(full.namespaces[0].problem == NULL && full.budget_percent == 100);
+    put_pod(&world, 1, 3, 3);
+    ck_assert_str_eq(tell(&world), "isolated by p: 1.1 2.0");
+    ck_assert_ptr_nonnull(strstr(compile(&world).namespaces[0].problem, "select fewer pods"));
+    put_pod_in(&world, 1, 3, 3, WIRE_ASSIGNMENT_STATE_SUCCEEDED);
+    ck_assert_ptr_null(compile(&world).namespaces[0].problem);
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/service/policies");
@@ -489,6 +515,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_agent_connects_only_where_a_pod_could, 0,
                         ARRAY_LENGTH(requests));
     tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, a_selector_for_too_many_pods_isolates_its_namespace);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
