@@ -6,14 +6,19 @@
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
 
-/* Transmissions are counted instead of time, which also passes while this process is paused. */
-#define RESEND_MS  50
-#define LOST_SENDS 50
+#define RESEND_MS 50
+/* A late timer shows that this node is busy. The responses may then be waiting in its own queue,
+ * and each transmission adds up to 21 more. The interval is therefore a multiple of the delay,
+ * and doubles while the timer stays late. */
+#define DELAYS_PER_INTERVAL 32
+#define BUSY_RESEND_MS_MAX  4000
+/* Planned intervals are counted instead of time, which also passes while this process is paused. */
+#define LOST_MS 2500
 /* The period of polls while the majority is lost, or this node's probes are slowed down. */
 #define SLOW_PERIOD_MS 1000
 /* How long a new term waits for the voters to agree with this node on who is live. Nodes that
  * cannot reach each other may never agree. */
-#define DISAGREEMENT_SENDS 20
+#define DISAGREEMENT_MS 1000
 
 void majority_init(struct majority *majority, uint64_t number)
 {
@@ -49,7 +54,7 @@ static bool are_most_voters_live(const struct core *core)
 
 bool majority_is_lost(const struct core *core)
 {
-    return !are_most_voters_live(core) || core->commits->majority.sends_count > LOST_SENDS;
+    return !are_most_voters_live(core) || core->commits->majority.waited_ms > LOST_MS;
 }
 
 /* A node that has no roster yet cannot tell. Safe mode is for deleting an object that keeps the
@@ -83,6 +88,7 @@ static void start_poll(struct core *core)
     majority->highest_term = max_u64(majority->highest_term, majority->announced_term);
     majority->started++;
     majority->responders_count = 0;
+    majority->interval_ms = RESEND_MS;
     majority->send_boot_ms = core->now.boot_ms;
 }
 
@@ -96,6 +102,7 @@ static void finish_poll(struct core *core)
     }
     majority->answered = majority->started;
     majority->sends_count = 0;
+    majority->waited_ms = 0;
     majority->send_boot_ms = core->now.boot_ms + SLOW_PERIOD_MS;
 }
 
@@ -106,6 +113,22 @@ static uint32_t responders_of(const struct core *core, const struct register_quo
     for (size_t i = 0; i < majority->responders_count; i++)
         mask |= register_quorum_bit(voters, majority->responders[i]);
     return mask;
+}
+
+static void schedule_poll(struct core *core)
+{
+    struct majority *majority = &core->commits->majority;
+    const bool counts = are_most_voters_live(core);
+    const uint64_t busy_ms = DELAYS_PER_INTERVAL * (core->now.boot_ms - majority->send_boot_ms);
+    majority->sends_count = counts ? majority->sends_count + 1 : 0;
+    majority->waited_ms = counts ? majority->waited_ms + majority->interval_ms : 0;
+    majority->interval_ms = busy_ms <= RESEND_MS
+                                ? max_u64(majority->interval_ms / 2, RESEND_MS)
+                                : max_u64(min_u64(busy_ms, SLOW_PERIOD_MS),
+                                          min_u64(2 * majority->interval_ms, BUSY_RESEND_MS_MAX));
+    majority->send_boot_ms =
+        core->now.boot_ms +
+        max_u64(majority_is_lost(core) ? SLOW_PERIOD_MS : 0, majority->interval_ms);
 }
 
 static void send_poll(struct core *core, const struct register_quorum *voters)
@@ -132,9 +155,7 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
              k > 0; k--)
             send_to_node(core, hops[k - 1], bytes);
     }
-    majority->sends_count = are_most_voters_live(core) ? majority->sends_count + 1 : 0;
-    majority->send_boot_ms =
-        core->now.boot_ms + (majority_is_lost(core) ? SLOW_PERIOD_MS : RESEND_MS);
+    schedule_poll(core);
 }
 
 /* Membership alone takes too long to suspect most voters, in a large cluster or after failures
@@ -199,6 +220,7 @@ void majority_expire_term(struct core *core)
 void majority_voters_changed(struct core *core)
 {
     core->commits->majority.send_boot_ms = core->now.boot_ms;
+    core->commits->majority.interval_ms = RESEND_MS;
     core->commits->changes++;
 }
 
@@ -226,8 +248,7 @@ void majority_take_result(struct core *core, const struct wire_commit_result *re
     if (result->round != majority->started || majority->responders_count == ROSTER_TARGETS_MAX)
         return;
     const struct register_quorum voters = voters_of(core);
-    const bool agrees = majority->announced_term == 0 ||
-                        majority->sends_count > DISAGREEMENT_SENDS ||
+    const bool agrees = majority->announced_term == 0 || majority->waited_ms > DISAGREEMENT_MS ||
                         result->view == membership_of(core).view_hash;
     majority->highest_term = max_u64(majority->highest_term, result->term);
     if (agrees && (register_quorum_bit(&voters, result->responder) & ~responders_of(core, &voters)))

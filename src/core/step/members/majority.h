@@ -16,6 +16,8 @@ struct majority {
     uint64_t responders[ROSTER_TARGETS_MAX];
     size_t responders_count;
     uint32_t sends_count;
+    uint64_t waited_ms;      /* The sum of the planned intervals that have passed. */
+    uint64_t interval_ms;    /* The one that is passing. */
     boot_ms_t send_boot_ms;  /* Between polls, the earliest time of a periodic one. */
     uint64_t announced_term; /* 0 if the poll only asks. */
 
