@@ -260,8 +260,9 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
 
 /* ---- Repairing a node's state (docs/adr/0268) */
 
-/* Tells a repaired node from one that has only received part of its first state. */
-#define REPAIRED_MARK "1"
+/* Tells a repaired node from one that has only received part of its first state. The value of
+ * CORE_UNSYNCHRONIZED_KEY cannot do that, because the core keeps its progress there. */
+#define REPAIRED_KEY "repaired"
 #define LOSS_EFFECTS                                                                               \
     "A lost policy, quota, webhook or namespace label no longer restricts anyone, a Job may "      \
     "run again, and the volume of a lost PVC must be adopted"
@@ -319,9 +320,12 @@ static int write_repaired(struct disk *disk, const char *directory, bool is_new,
     const uint32_t emptied = is_new ? omit_identity(repair.changes).tables_emptied : 0;
     const struct bytes roster_key = bytes_of_string("r");
     buf_auto_t roster = BUF_INIT;
-    if (rejoins)
+    if (rejoins) {
+        disk_batch_put(repair.changes, DISK_META, bytes_of_string(REPAIRED_KEY),
+                       bytes_of_string("1"));
         disk_batch_put(repair.changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
-                       bytes_of_string(REPAIRED_MARK));
+                       bytes_of_string("1"));
+    }
     /* The roster holds no vote. Without it, the node would accept all writes, and could found a
      * second one. */
     if (rejoins && disk_get(disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
@@ -380,9 +384,8 @@ static int repair_salvaged(struct disk *disk, const char *directory, bool accept
 
 static bool awaits_lost_records(struct disk *disk)
 {
-    buf_auto_t mark = BUF_INIT;
-    (void)disk_get(disk, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY), &mark, &ERROR_INIT);
-    return string_equal(buf_text(&mark), REPAIRED_MARK);
+    return has_record(disk, DISK_META, bytes_of_string(REPAIRED_KEY)) &&
+           has_record(disk, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
 }
 
 /* No peer will ever respond if they are all gone, or are waiting themselves. */
@@ -391,6 +394,7 @@ static int stop_waiting(struct disk *disk, const char *directory, struct buf *re
 {
     struct disk_batch *changes = disk_batch_new();
     disk_batch_delete(changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
+    disk_batch_delete(changes, DISK_META, bytes_of_string(REPAIRED_KEY));
     const int result = disk_repair(disk, directory, 0, changes, error);
     disk_batch_free(changes);
     if (result == 0)

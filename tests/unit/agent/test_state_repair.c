@@ -162,8 +162,11 @@ START_TEST(only_the_administrator_ends_the_wait_for_peers)
     const char *roster = records[--records_count].value;
     ck_assert_int_eq(repair(true, "again with --accept-loss"), 0);
     ck_assert_int_eq(repair(false, "is not damaged"), 0);
-    ck_assert_int_eq(repair(true, "no longer waits"), 0);
     struct disk *disk = fixture_open();
+    commit_one(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "a position in a peer's archive");
+    disk_close(disk);
+    ck_assert_int_eq(repair(true, "no longer waits"), 0);
+    disk = fixture_open();
     ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL));
     ck_assert(has(disk, DISK_REGISTERS, "r", roster) && disk_count(disk, DISK_REGISTERS) == 1);
     commit_one(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "\1"); /* As during a first join. */
