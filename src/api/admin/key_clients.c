@@ -60,7 +60,9 @@ static void add_old_secret(struct key_clients *clients, const struct store_objec
     static const char wanted[] = "kubernetes.io/service-account-token";
     struct model_key key;
     char type[sizeof(wanted)];
-    if (object->created_wall_ms <= clients->used_wall_ms &&
+    /* Helm's releases can take hundreds of MB, which would be read from the disk. */
+    if (strstr(object->key, "/sh.helm.release.v1.") == NULL &&
+        object->created_wall_ms <= clients->used_wall_ms &&
         slice_text(slice_member(object->body, "type"), type, sizeof(type)) &&
         string_equal(type, wanted) && model_key_parse(object->key, &key))
         add_key_client(clients, "Secret", key.namespace_name, key.name,
