@@ -26,6 +26,15 @@
 #define SLICE_OBJECTS_MAX 64
 #define SLICE_BYTES_MAX   ((size_t)128 << 10)
 
+struct slice {
+    struct agent *agent;
+    struct object_export *export;
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    struct buf lines;
+    size_t visited_count;
+    bool has_more;
+};
+
 static void append_json(struct buf *lines, const json_t *json, size_t omitted_bytes)
 {
     size_t size_bytes = 0;
@@ -70,59 +79,56 @@ static json_t *describe_volume(const struct agent *agent, const struct store_obj
     return json;
 }
 
-static json_t *open_secret(struct object_export *export, const struct store_object *object,
+static json_t *open_secret(const struct slice *slice, const struct store_object *object,
                            json_t *line)
 {
     struct error ignored = ERROR_INIT;
     json_t *secret = model_body_parse(object->body);
-    if (vault_open(&export->agent->api_host, object->key, secret, &ignored) < 0) {
-        export->sealed_count++;
+    if (vault_open(&slice->agent->api_host, object->key, secret, &ignored) < 0) {
+        slice->export->sealed_count++;
         json_object_set_new(line, "sealed", json_true());
     }
     return secret;
 }
 
-static bool is_recreated(const struct model_kind_info *kind, const struct store_object *object)
-{
-    return model_uid_is_generated(object->uid) && !model_backup_is_claim(kind);
-}
-
-static void add_object(struct object_export *export, const struct model_kind_info *kind,
+static void add_object(struct slice *slice, const struct model_kind_info *kind,
                        const struct store_object *object)
 {
     char uid[MODEL_UID_TEXT_BYTES];
     bool is_claim = model_backup_is_claim(kind);
-    if (is_recreated(kind, object))
+    if (model_uid_is_generated(object->uid) && !is_claim)
         return;
     json_auto_t *line = json_pack("{s:s, s:s, s:I, s:I, s:o*}", "key", object->key, "uid",
                                   model_uid_format(object->uid, uid), "created",
                                   (json_int_t)object->created_wall_ms, "written",
                                   (json_int_t)(object->version.hlc >> 16), "volume",
-                                  is_claim ? describe_volume(export->agent, object) : NULL);
-    json_auto_t *secret = kind->sealed ? open_secret(export, object, line) : NULL;
-    append_json(&export->lines, line, strlen("}"));
-    buf_append_text(&export->lines, ",\"object\":");
+                                  is_claim ? describe_volume(slice->agent, object) : NULL);
+    json_auto_t *secret = kind->sealed ? open_secret(slice, object, line) : NULL;
+    append_json(&slice->lines, line, strlen("}"));
+    buf_append_text(&slice->lines, ",\"object\":");
     if (secret != NULL)
-        append_json(&export->lines, secret, 0);
+        append_json(&slice->lines, secret, 0);
     else
-        buf_append(&export->lines, object->body.data, object->body.size_bytes);
-    buf_append_text(&export->lines, "}\n");
+        buf_append(&slice->lines, object->body.data, object->body.size_bytes);
+    buf_append_text(&slice->lines, "}\n");
+    if (is_claim || kind->pod_keys != NULL)
+        slice->export->has_applications = true;
 }
 
 /* Omits the files of pipeline steps, because their runs are not restored. */
-static void add_image(struct object_export *export, const struct loaded_image *image)
+static void add_image(struct slice *slice, const struct loaded_image *image)
 {
     json_auto_t *line =
         json_pack("{s:s, s:s, s:s, s:I}", "image", image->name, "digest", image->digest,
                   "architecture", image->architecture, "node", (json_int_t)image->node);
     if (line != NULL && !string_has_prefix(image->name, MODEL_FILES_IMAGE)) {
-        json_array_append(export->images, line);
-        append_json(&export->lines, line, 0);
-        buf_append_byte(&export->lines, '\n');
+        json_array_append(slice->export->images, line);
+        append_json(&slice->lines, line, 0);
+        buf_append_byte(&slice->lines, '\n');
     }
 }
 
-static void add_status(struct object_export *export, const struct store_object *status)
+static void add_status(struct slice *slice, const struct store_object *status)
 {
     char subject[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_status_subject(status->body, subject) ||
@@ -130,92 +136,82 @@ static void add_status(struct object_export *export, const struct store_object *
         return;
     json_auto_t *line = json_pack("{s:s, s:I}", "key", status->key, "written",
                                   (json_int_t)(status->version.hlc >> 16));
-    append_json(&export->lines, line, strlen("}"));
-    buf_append_text(&export->lines, ",\"object\":");
-    buf_append(&export->lines, status->body.data, status->body.size_bytes);
-    buf_append_text(&export->lines, "}\n");
+    append_json(&slice->lines, line, strlen("}"));
+    buf_append_text(&slice->lines, ",\"object\":");
+    buf_append(&slice->lines, status->body.data, status->body.size_bytes);
+    buf_append_text(&slice->lines, "}\n");
 }
 
 /* Takes ownership of `line`, and of `value`. */
-static void add_entry(struct object_export *export, json_t *line, const char *type,
-                      struct bytes name, json_t *value)
+static void add_entry(struct slice *slice, json_t *line, const char *type, struct bytes name,
+                      json_t *value)
 {
     json_object_update_new(line,
                            json_pack("{s:s, s:s%, s:o}", "type", type, "name",
                                      (const char *)name.data, name.size_bytes, "value", value));
-    append_json(&export->lines, line, 0);
-    buf_append_byte(&export->lines, '\n');
+    append_json(&slice->lines, line, 0);
+    buf_append_byte(&slice->lines, '\n');
     json_decref(line);
 }
 
-static void add_credential(struct object_export *export, const struct store_object *credential)
+static void add_credential(struct slice *slice, const struct store_object *credential)
 {
-    add_entry(export, json_object(), MODEL_ENTRY_CREDENTIAL,
+    add_entry(slice, json_object(), MODEL_ENTRY_CREDENTIAL,
               bytes_of_string(credential->key + strlen(ACCESS_PREFIX)),
               model_body_parse(credential->body));
 }
 
-static void add_receiver(struct object_export *export, const struct store_object *receiver)
+static void add_receiver(struct slice *slice, const struct store_object *receiver)
 {
     json_t *line = json_object();
-    add_entry(export, line, MODEL_ENTRY_RECEIVER,
+    add_entry(slice, line, MODEL_ENTRY_RECEIVER,
               bytes_of_string(receiver->key + strlen(ALERTS_RECEIVER_PREFIX)),
-              open_secret(export, receiver, line));
+              open_secret(slice, receiver, line));
 }
 
-static void add_stored(struct object_export *export, const struct store_object *object)
-{
-    const struct model_kind_info *kind = model_key_kind(object->key);
-    if (kind != NULL && kind->writable)
-        add_object(export, kind, object);
-    else if (model_status_is_key(object->key))
-        add_status(export, object);
-    else if (string_has_prefix(object->key, ACCESS_PREFIX))
-        add_credential(export, object);
-    else if (string_has_prefix(object->key, ALERTS_RECEIVER_PREFIX))
-        add_receiver(export, object);
-    else if (string_has_prefix(object->key, PROVIDER_PREFIX))
-        add_entry(export, json_object(), MODEL_ENTRY_PROVIDER,
-                  bytes_of_string(object->key + strlen(PROVIDER_PREFIX)),
-                  model_body_parse(object->body));
-    else if (string_has_prefix(object->key, MODEL_BACKUP_RESTORED_PREFIX))
-        add_entry(export, json_object(), MODEL_ENTRY_RECORD,
-                  bytes_of_string(object->key + strlen(MODEL_BACKUP_RESTORED_PREFIX)),
-                  json_object());
-}
-
-static void survey_stored(struct object_export *export, const struct store_object *object)
+static bool add_stored(struct slice *slice, const struct store_object *object)
 {
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct loaded_image image;
     if (kind != NULL && kind->writable)
-        export->has_applications |=
-            (model_backup_is_claim(kind) || kind->pod_keys != NULL) && !is_recreated(kind, object);
+        add_object(slice, kind, object);
+    else if (model_status_is_key(object->key))
+        add_status(slice, object);
+    else if (string_has_prefix(object->key, ACCESS_PREFIX))
+        add_credential(slice, object);
+    else if (string_has_prefix(object->key, ALERTS_RECEIVER_PREFIX))
+        add_receiver(slice, object);
+    else if (string_has_prefix(object->key, PROVIDER_PREFIX))
+        add_entry(slice, json_object(), MODEL_ENTRY_PROVIDER,
+                  bytes_of_string(object->key + strlen(PROVIDER_PREFIX)),
+                  model_body_parse(object->body));
+    else if (string_has_prefix(object->key, MODEL_BACKUP_RESTORED_PREFIX))
+        add_entry(slice, json_object(), MODEL_ENTRY_RECORD,
+                  bytes_of_string(object->key + strlen(MODEL_BACKUP_RESTORED_PREFIX)),
+                  json_object());
     else if (loaded_parse(object, &image))
-        add_image(export, &image);
+        add_image(slice, &image);
+    TEXT_COPY(slice->after, object->key);
+    slice->has_more =
+        ++slice->visited_count == SLICE_OBJECTS_MAX || slice->lines.size_bytes > SLICE_BYTES_MAX;
+    return !slice->has_more;
 }
 
 static void read_slice(void *owner, void *argument)
 {
     const struct agent *agent = owner;
-    struct object_export *export = argument;
-    const size_t full_bytes = export->lines.size_bytes + SLICE_BYTES_MAX;
-    size_t count = 0;
+    struct slice *slice = argument;
     char after[MODEL_KEY_TEXT_BYTES_MAX];
-    memcpy(after, export->after, sizeof(after));
-    CORE_OBJECTS_FOREACH (object, agent->core, "", .after = after) {
-        (export->is_surveying ? survey_stored : add_stored)(export, object);
-        TEXT_COPY(export->after, object->key);
-        if (++count == SLICE_OBJECTS_MAX || export->lines.size_bytes > full_bytes)
+    memcpy(after, slice->after, sizeof(after));
+    slice->has_more = false;
+    slice->visited_count = 0;
+    CORE_OBJECTS_FOREACH (object, agent->core, "", .after = after)
+        if (!add_stored(slice, object))
             return;
-    }
     CORE_MEMBERS_FOREACH (member, agent->core)
-        if (!export->is_surveying && member->listed && member->status != CORE_MEMBER_LEFT)
-            add_entry(export, json_object(), MODEL_ENTRY_NODE, member->record->name,
+        if (member->listed && member->status != CORE_MEMBER_LEFT)
+            add_entry(slice, json_object(), MODEL_ENTRY_NODE, member->record->name,
                       labels_describe(member->record));
-    export->after[0] = '\0';
-    export->has_more = export->is_surveying;
-    export->is_surveying = false;
 }
 
 static void wipe(struct buf *buf)
@@ -225,43 +221,29 @@ static void wipe(struct buf *buf)
     buf_fini(buf);
 }
 
-static int next_slice(struct object_export *export, struct error *error)
+int export_objects(struct agent *agent, const atomic_bool *cancelled,
+                   struct object_export *ret_export, struct error *error)
 {
-    if (atomic_load(export->cancelled))
-        return error_set(error, ERROR_UNAVAILABLE, "canceled");
-    jobs_call(export->agent->jobs, read_slice, export);
-    return export->lines.overflowed ||
-                   export->size_bytes + export->lines.size_bytes > EXPORT_BYTES_MAX
+    struct slice slice = {.agent = agent, .export = ret_export, .has_more = true};
+    *ret_export = (struct object_export){.lines = spool_new(agent->options->data_dir),
+                                         .images = json_array()};
+    size_t size_bytes = 0;
+    while (slice.has_more && size_bytes <= EXPORT_BYTES_MAX) {
+        if (atomic_load(cancelled))
+            return error_set(error, ERROR_UNAVAILABLE, "canceled");
+        jobs_call(agent->jobs, read_slice, &slice);
+        spool_add(ret_export->lines, bytes_of_buf(&slice.lines));
+        size_bytes += slice.lines.size_bytes;
+        wipe(&slice.lines);
+    }
+    return size_bytes > EXPORT_BYTES_MAX
                ? error_set(error, ERROR_LIMIT, "the objects take more than %zu MiB",
                            EXPORT_BYTES_MAX >> 20)
                : 0;
 }
 
-int export_survey(struct object_export *export, struct error *error)
-{
-    export_fini(export);
-    export->images = json_array();
-    export->has_applications = false;
-    for (export->is_surveying = true; export->is_surveying;)
-        if (next_slice(export, error) < 0)
-            return -1;
-    return 0;
-}
-
-int export_read(void *context, struct bytes *ret_piece, struct error *error)
-{
-    struct object_export *export = context;
-    export->size_bytes += export->lines.size_bytes;
-    wipe(&export->lines);
-    while (export->has_more && export->lines.size_bytes == 0)
-        if (next_slice(export, error) < 0)
-            return -1;
-    *ret_piece = bytes_of_buf(&export->lines);
-    return 0;
-}
-
 void export_fini(struct object_export *export)
 {
-    wipe(&export->lines);
+    spool_free(export->lines);
     json_decref(export->images);
 }

@@ -17,35 +17,24 @@
 #include <jansson.h>
 #include <stdatomic.h>
 
-#include "base/buf.h"
-#include "base/error.h"
-#include "model/kind.h"
+#include "src/agent/backup/spool.h"
 
 /* A restore holds all lines in memory, so that no Secret reaches a disk in plain text. */
 #define EXPORT_BYTES_MAX ((size_t)1 << 30)
 
 struct agent;
 
-/* Set the first two members, and zero the others. */
 struct object_export {
-    struct agent *agent;
-    const atomic_bool *cancelled;
+    struct spool *lines;
     json_t *images;        /* The lines about images, as an array. */
-    bool has_applications; /* There is a workload or a PVC. */
     size_t sealed_count;   /* Secrets and receivers that could not be decrypted. */
-    struct buf lines;      /* The current piece. */
-    size_t size_bytes;     /* Of the earlier pieces. */
-    char after[MODEL_KEY_TEXT_BYTES_MAX];
-    bool is_surveying, has_more;
+    bool has_applications; /* There is a workload or a PVC. */
 };
 
-/* Call these from a job's thread. They read the objects over many iterations of the event loop, so
- * those are not from one instant. */
-
-/* Replaces `images` and `has_applications`, and sets `lines` to the lines about images. */
-int export_survey(struct object_export *export, struct error *error);
-/* Returns the other lines, as `read` of a `struct repository_source`. */
-int export_read(void *context, struct bytes *ret_piece, struct error *error);
+/* Call it from a job's thread. It reads the objects over many iterations of the event loop, so they
+ * are not from one instant. Always call `export_fini` afterward. */
+int export_objects(struct agent *agent, const atomic_bool *cancelled,
+                   struct object_export *ret_export, struct error *error);
 void export_fini(struct object_export *export);
 
 #endif

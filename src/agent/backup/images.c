@@ -167,15 +167,10 @@ static int store(struct backup_task *task, struct target *target, const json_t *
     return result;
 }
 
-/* Storing images can take long, and the objects are read afterward. They may by then name other
- * images, so the survey is repeated until it finds no new one, or this many times. */
-#define SURVEYS_MAX 8
-
-int backup_images_store(struct backup_task *task, struct target *target,
-                        struct object_export *export, json_t *tags, struct error *warning,
-                        struct error *error)
+int backup_images_store(struct backup_task *task, struct target *target, const json_t *images,
+                        json_t *tags, struct error *warning, struct error *error)
 {
-    json_auto_t *present = json_object(), *tagged = json_object();
+    json_auto_t *present = json_object();
     char owner[17];
     int result = 0;
     format_owner(task->backup.record.series, owner);
@@ -185,22 +180,13 @@ int backup_images_store(struct backup_task *task, struct target *target,
         if (digest != NULL && target_has_tag(&target->snapshots.items[i], "owner", owner))
             json_object_set_new(present, digest, json_true());
     }
-    bool has_stored = true;
-    for (int round = 0; round < SURVEYS_MAX && has_stored && result == 0; round++) {
-        has_stored = false;
-        result = export_survey(export, error);
-        for (size_t i = 0; i < json_array_size(export->images) && result == 0; i++) {
-            const json_t *image = json_array_get(export->images, i);
-            const char *digest = field_text(image, "digest");
-            if (json_object_get(tagged, digest) != NULL)
-                continue;
-            json_object_set_new(tagged, digest, json_true());
-            target_add_tag(tags, "uses=%s", digest);
-            if (json_object_get(present, digest) == NULL) {
-                has_stored = true;
-                result = store(task, target, image, owner, warning, error);
-            }
-        }
+    for (size_t i = 0; i < json_array_size(images) && result == 0; i++) {
+        const json_t *image = json_array_get(images, i);
+        const char *digest = field_text(image, "digest");
+        target_add_tag(tags, "uses=%s", digest);
+        if (json_object_get(present, digest) == NULL)
+            result = store(task, target, image, owner, warning, error);
+        json_object_set_new(present, digest, json_true());
     }
     return result;
 }

@@ -4,14 +4,12 @@
 #ifndef SHOAL_AGENT_BACKUP_IMAGES_H
 #define SHOAL_AGENT_BACKUP_IMAGES_H
 
-#include "src/agent/backup/export.h"
 #include "src/agent/backup/task.h"
 
-/* Surveys `export`, stores the images that the listed repository lacks, and adds to `tags`. Sets
+/* Stores the `images` (export.h) that the listed repository lacks, and adds to `tags`. Sets
  * `warning` and continues if no node has an image. Call it from a job's thread. */
-int backup_images_store(struct backup_task *task, struct target *target,
-                        struct object_export *export, json_t *tags, struct error *warning,
-                        struct error *error);
+int backup_images_store(struct backup_task *task, struct target *target, const json_t *images,
+                        json_t *tags, struct error *warning, struct error *error);
 /* Sets `expired`, which has a flag for each listed snapshot, for the images of `series` that no
  * remaining snapshot uses. */
 void backup_images_expire(const struct target *target, uint64_t series, bool *expired);

@@ -93,17 +93,22 @@ static int store_volume(struct backup_task *task, struct target *target, json_t 
 static int store_cluster(struct backup_task *task, struct target *target, json_t *tags,
                          wall_ms_t *ret_wall_ms, struct error *warning, struct error *error)
 {
-    struct object_export export = {.agent = task->agent, .cancelled = task->cancelled};
+    struct object_export export;
     struct repository_backup_result result;
     *ret_wall_ms = agent_now().wall_ms;
-    int code = backup_images_store(task, target, &export, tags, warning, error);
+    int code = export_objects(task->agent, task->cancelled, &export, error);
+    if (export.sealed_count > 0)
+        error_set(warning, ERROR_DENIED,
+                  "%zu Secrets or alert receivers cannot be decrypted; recreate them",
+                  export.sealed_count);
+    if (code == 0)
+        code = backup_images_store(task, target, export.images, tags, warning, error);
     if (!export.has_applications)
         target_add_tag(tags, "empty=true");
-    const struct repository_source source = {
-        .name = TARGET_OBJECTS_FILE,
-        .contents = {(const uint8_t *)buf_text(&export.lines), export.lines.size_bytes},
-        .read = export_read,
-        .context = &export};
+    const struct repository_source source = {.name = TARGET_OBJECTS_FILE,
+                                             .contents = {(const uint8_t *)"", 0},
+                                             .read = spool_read,
+                                             .context = export.lines};
     const struct repository_backup_options options = {.sources = &source,
                                                       .sources_count = 1,
                                                       .time_ms = *ret_wall_ms,
@@ -111,10 +116,6 @@ static int store_cluster(struct backup_task *task, struct target *target, json_t
                                                       .parent_id = NO_PARENT};
     if (code == 0)
         code = target_store(target, options, tags, &result, error);
-    if (export.sealed_count > 0)
-        error_set(warning, ERROR_DENIED,
-                  "%zu Secrets or alert receivers cannot be decrypted; recreate them",
-                  export.sealed_count);
     export_fini(&export);
     return code;
 }
