@@ -26,6 +26,7 @@
 #include "src/agent/cluster/join.h"
 #include "src/agent/cluster/labels.h"
 #include "src/agent/cluster/node_name.h"
+#include "src/agent/cluster/refetch.h"
 #include "src/agent/cluster/seeds.h"
 #include "src/agent/containers.h"
 #include "src/agent/dispatch.h"
@@ -297,6 +298,7 @@ static int open_all(struct agent *agent, struct error *error)
     filesystems_open(agent);
     seeds_load(agent);
     if ((!agent->closing && join_run(agent, error) < 0) ||
+        (!agent->closing && refetch_run(agent, error) < 0) ||
         (!agent->closing &&
          (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)))
         return -1;

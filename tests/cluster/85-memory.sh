@@ -56,16 +56,23 @@ case_low_memory_evicts_by_request_and_priority() {
     then_clean
 }
 
-_api_of_m6() { machine_exec m6 curl -sSf --unix-socket /run/shoal/shoal.sock "http://shoal/api/v1/namespaces/default/$1" "${@:2}"; }
+_api_of() { machine_exec "$1" curl -sSf --unix-socket /run/shoal/shoal.sock "http://shoal/api/v1/namespaces/default/$2" "${@:3}"; }
+_api_of_m6() { _api_of m6 "$@"; }
 _process_of_m6() { cat "/proc/$(machine_spawned_pid m6 agent)/$1"; }
 _agent_of_m6_is_small() { _process_of_m6 status | awk '/^RssAnon/ { small = $2 < 48000 } END { exit !small }'; }
 # LMDB's own mapping stays readable.
-_m6_has_closed_its_objects() { [[ $(_process_of_m6 maps | grep -c 'r--s.*state.mdb$') == 1 ]]; }
+_has_closed_its_objects() { [[ $(grep -c 'r--s.*state.mdb$' "/proc/$(machine_spawned_pid "$1" agent)/maps") == 1 ]]; }
+_damage_object() { # MACHINE NAME
+    local offset
+    for offset in $(machine_exec "$1" grep -abo "${2}0000" /var/lib/shoal/state.mdb | cut -d: -f1); do
+        printf x | machine_exec "$1" dd of=/var/lib/shoal/state.mdb bs=1 seek="$offset" conv=notrunc status=none
+    done
+}
 # _large_object KIND NAME: prints an object of 800 KB whose data begins with its name, which has four characters.
 _large_object() { printf '{"apiVersion":"v1","kind":"%s","metadata":{"name":"%s"},"data":{"k":"%s%0800000d"}}' "$1" "$2" "$2" 0; }
 
 case_large_objects_stay_on_disk_and_are_verified() {
-    local name offset
+    local name
     given_cluster
     machine_agent_start m6
     cluster_await_agent m6
@@ -81,13 +88,46 @@ case_large_objects_stay_on_disk_and_are_verified() {
     expect_soon 20 "the objects stay out of the heap" _agent_of_m6_is_small
     expect_equal "the Secret" last0000 "$(_api_of_m6 secrets/last | jq -r '.data.k[:8]')"
 
-    expect_soon 20 "no object counts as verified" _m6_has_closed_its_objects
+    expect_soon 20 "no object counts as verified" _has_closed_its_objects m6
     expect_equal "the ConfigMap" c1680000 "$(_api_of_m6 configmaps/c168 | jq -r '.data.k[:8]')"
-    for offset in $(machine_exec m6 grep -abo c1690000 /var/lib/shoal/state.mdb | cut -d: -f1); do
-        printf x | machine_exec m6 dd of=/var/lib/shoal/state.mdb bs=1 seek="$offset" conv=notrunc status=none
-    done
+    _damage_object m6 c169
     expect_fail 52 _api_of_m6 configmaps/c169 -o /dev/null
     expect_match "the log" 'damaged at configmaps/default/c169' "$(cat -- "$(machine_log m6 agent)")"
     expect_soon 10 "the agent has exited" eval '! machine_spawned m6 agent'
+    machine_agent_start m6
+    expect_soon 10 "without peers, it names the repair" grep -q 'could not be replaced.*state repair' "$(machine_log m6 agent)"
+    expect_soon 10 "the agent has exited again" eval '! machine_spawned m6 agent'
     reset_spare
+}
+
+_pod_of_m3() {
+    machine_exec m3 shoal get node m3 -o 'jsonpath={.metadata.uid}'
+    machine_exec m3 shoal exec kept -- cut -d ' ' -f 22 /proc/1/stat # When its process started.
+}
+
+case_damaged_large_objects_are_replaced_from_peers() {
+    local name before
+    given_disposable_cluster
+    _holder kept 1 '' '' | sed 's/^spec:/&\n  nodeName: m3/' | machine_exec m1 shoal apply -f -
+    for name in c{100..109}; do
+        _large_object ConfigMap "$name" | _api_of m3 configmaps -H 'Content-Type: application/json' -d @- -o /dev/null
+    done
+    expect_soon 20 "the pod runs" _pod_of_m3
+    before=$(_pod_of_m3)
+    expect_soon 20 "all agree" digests_agree
+    expect_soon 20 "no object counts as verified" _has_closed_its_objects m3
+    for name in c107 c108 c109; do _damage_object m3 "$name"; done
+    expect_fail 52 _api_of m3 configmaps/c109 -o /dev/null
+    expect_soon 10 "the agent has exited" eval '! machine_spawned m3 agent'
+    machine_exec m1 shoal delete configmap c107
+    machine_exec m1 shoal label configmap c108 a=b
+    cluster_agent_start m3
+    expect_soon 20 "all agree again" digests_agree
+    machine_signal m3 agent KILL
+    cluster_agent_start m3
+    expect_equal "the repairs" 1 "$(grep -c 'replaced the damaged objects' "$(machine_log m3)")"
+    expect_fail 22 _api_of m3 configmaps/c107
+    expect_equal "the changed object" c108b "$(_api_of m3 configmaps/c108 | jq -r '.data.k[:4] + .metadata.labels.a')"
+    expect_equal "the unchanged object" c109 "$(_api_of m3 configmaps/c109 | jq -r '.data.k[:4]')"
+    expect_equal "the node and its pod" "$before" "$(_pod_of_m3)"
 }

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/mapped.h"
+#include "disk/salvage.h"
 #include "pool/pool.h"
 #include "seal/random.h"
 #include "shoal/durability.h"
@@ -112,7 +113,7 @@ static int open_with_token(struct agent *agent, const struct seal_cluster *token
                            struct error *error)
 {
     const struct disk_config config = {.path = agent->options->data_dir};
-    if (disk_open(&config, &agent->disk, error) < 0 ||
+    if (disk_open_with_damage(&config, &agent->disk, error) < 0 ||
         unused_cluster_set_aside(agent, token, error) < 0)
         return -1;
     struct disk_batch *batch = disk_batch_new();

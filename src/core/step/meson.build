@@ -57,6 +57,7 @@ step_lib = static_library('step', combine ? units : files(
     'replication/clock_samples.c',
     'replication/digests.c',
     'replication/endpoint_withdrawal.c',
+    'replication/refetch.c',
     'replication/relay.c',
     'replication/transfers.c',
     'writes/acks.c',

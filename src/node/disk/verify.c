@@ -176,6 +176,12 @@ static void walk_record(struct walk *walk, const struct lmdb_node *node, struct 
         check_order(walk, key, false);
         return;
     }
+    if (large != NULL && walk->table == DISK_OBJECTS && walk->scan->has_damaged_objects != NULL &&
+        size_bytes >= walk->page_bytes) {
+        *walk->scan->has_damaged_objects = true;
+        check_order(walk, key, false);
+        return;
+    }
     (void)fault(walk, "a record failed verification");
     lose(walk, walk->table, "", key);
 }

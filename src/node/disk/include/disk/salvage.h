@@ -5,6 +5,14 @@
 
 #include "disk/disk.h"
 
+/* Like `disk_open`, but accepts a file whose only damage is in large values of DISK_OBJECTS.
+ * Reading those fails until they are overwritten. */
+int disk_open_with_damage(const struct disk_config *config, struct disk **ret_disk,
+                          struct error *error);
+/* Visits those values as they are. Fails with ERROR_CORRUPT if `each` returns false. */
+int disk_each_damaged(struct disk *disk, disk_each_callback each, void *context,
+                      struct error *error);
+
 /* Opens a file for reading or, if it is damaged, a copy of its intact records in memory. First
  * locks `directory`, unless that is NULL. Fails like `disk_open`, but with ERROR_CORRUPT only if
  * no record is intact. */
