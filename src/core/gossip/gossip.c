@@ -271,6 +271,14 @@ size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_byte
     return appended;
 }
 
+void gossip_fill_system(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
+                        size_t members_count)
+{
+    gossip->pass++;
+    if (members_count >= 2)
+        (void)fill_from(gossip, GOSSIP_SYSTEM, packet, packet_bytes_max, members_count);
+}
+
 bool gossip_take_large(struct gossip *gossip, struct buf *ret_message)
 {
     for (int i = 0; i < GOSSIP_CLASS_COUNT; i++) {

@@ -15,8 +15,9 @@
 #define POLL_MS       10
 #define JOIN_MS_MAX   300000
 #define WRITES_COUNT  10
-/* A node that stays much slower is saturated by the responses to its own polls of the voters. */
-#define SLOW_STEP_US_MAX 3000
+/* The probes of its peers are enough to saturate a slower node, so such an overload has to end. */
+#define SUSTAINED_STEP_US_MAX 15000
+#define OVERLOAD_MS           30000
 /* A concurrent write can arrive as a proposal, with a query for its confirmation, and in a page. */
 #define COPIES_PER_WRITE 3
 
@@ -28,6 +29,7 @@ struct join_round {
     enum join_fault fault;
     uint32_t nodes_count;
     bool has_writes;
+    bool has_backlog; /* The sources are still gossiping the state. */
     struct buf body;
     uint64_t state_bytes, writes_count;
 };
@@ -51,7 +53,7 @@ static void fill_sources(struct sim *sim, struct join_round *round)
     for (uint32_t i = 0; i < SOURCES_COUNT; i++) {
         const struct sim_node *from = &sim->nodes[(i + 1) % SOURCES_COUNT];
         node_step(sim, &sim->nodes[i],
-                  &(struct event){.kind = EVENT_STREAM,
+                  &(struct event){.kind = round->has_backlog ? EVENT_DATAGRAM : EVENT_STREAM,
                                   .node = from->node_id,
                                   .address = sim_address(from->index),
                                   .payload = bytes_of_buf(&payload)});
@@ -83,14 +85,15 @@ static void prepare_join(struct sim *sim, struct join_round *round)
             node_power_off(sim, &sim->nodes[i]);
     }
     fill_sources(sim, round);
-    (void)sim_run_until(sim, sim->now_ms + 20000);
+    (void)sim_run_until(sim, sim->now_ms + (round->has_backlog ? 1000 : 20000));
     for (uint32_t i = SOURCES_COUNT; i < round->nodes_count; i++) {
         struct sim_node *node = &sim->nodes[i];
         /* From 1 to 512 Mbit/s. */
         node->link = (struct sim_link){.bytes_per_ms = 125u << 3 * prng_below(&sim->fault_prng, 4)};
         if (prng_below(&sim->fault_prng, 3) == 0)
             fault_slow_cpu(sim, node, &sim->fault_prng, JOIN_MS_MAX);
-        node->slow_step_us %= SLOW_STEP_US_MAX;
+        if (node->slow_step_us > SUSTAINED_STEP_US_MAX && node->slow_cpu_until_ms > sim->now_ms)
+            node->slow_cpu_until_ms = sim->now_ms + OVERLOAD_MS;
         if (prng_below(&sim->fault_prng, 3) == 0)
             fault_slow_sync(sim, node, &sim->fault_prng, JOIN_MS_MAX);
     }
@@ -207,6 +210,7 @@ void joins_run(struct sim *sim, uint64_t rounds_count)
         const bool are_several = round.arrival == JOIN_TOGETHER || round.arrival == JOIN_HEAL;
         round.fault = (enum join_fault)prng_below(prng, JOIN_FAULTS_COUNT);
         round.has_writes = prng_below(prng, 2) == 0;
+        round.has_backlog = body_bytes == SMALL_BYTES && round.arrival == JOIN_ALONE;
         round.nodes_count = are_several ? sim->options.nodes : SOURCES_COUNT + 1;
         buf_printf(&round.body, "{\"data\":{\"a\":\"%0*d\"}}", body_bytes, 0);
         sim_trace(sim, "join round: arrival %d, fault %d, writes %d, objects of %d bytes",

@@ -86,8 +86,7 @@ static void send_datagram(struct core *core, const struct member_output_item *it
     if (item->may_piggyback)
         put_digest(core, item->node, &packet);
     if (item->may_piggyback)
-        (void)gossip_fill(core->gossip, &packet, DATAGRAM_BYTES_MAX,
-                          member_live_count(core->members), true);
+        broadcast_piggyback(core, item->node, &packet);
     effects_datagram(core->effects, item->node, &item->address,
                      (struct bytes){packet.data, packet.size_bytes});
 }

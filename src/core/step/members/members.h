@@ -22,6 +22,8 @@ boot_ms_t swim_hold_deadline(const struct core *core);
 void send_to_node(struct core *core, uint64_t node, struct bytes payload);
 /* Returns true if the node has reported that it is still receiving the state. */
 bool peer_lacks_state(const struct core *core, uint64_t node);
+/* Returns true if its current run has reported the opposite (proto/state.md 6.10). */
+bool peer_has_state(const struct core *core, uint64_t node);
 /* `record` may be NULL, which yields false. */
 bool leaving_is_announced(const struct wire_member *record);
 bool is_leaving_taint(const struct wire_taint *taint);

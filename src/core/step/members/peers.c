@@ -131,6 +131,15 @@ bool peer_lacks_state(const struct core *core, uint64_t node)
     return status != NULL && status->lacks_state;
 }
 
+bool peer_has_state(const struct core *core, uint64_t node)
+{
+    struct member_view view;
+    struct wire_node_status space;
+    const struct wire_node_status *status = store_node_status_transient(core->store, node, &space);
+    return status != NULL && !status->lacks_state && member_find(core->members, node, &view) &&
+           status->generation == view.record->generation;
+}
+
 bool is_leaving_taint(const struct wire_taint *taint)
 {
     return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&

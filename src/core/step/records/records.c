@@ -366,6 +366,6 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
 void records_commit(struct core *core, const struct wire_object *record)
 {
     const struct wire_message message = {.type = WIRE_MESSAGE_OBJECT, .as.object = *record};
-    /* A new node only coordinates the writes of others, which gossip them too. */
-    (void)apply(core, &message, !core->bootstrap.pending, NULL);
+    /* The writer gossips the record too, and a node that lacks the state needs its link. */
+    (void)apply(core, &message, !core->lacks_state || record->version.node == core->node, NULL);
 }

@@ -28,15 +28,6 @@ static enum register_handicap handicap_of(const struct core *core, const struct 
                                                                       : REGISTER_FIT;
 }
 
-/* Only the node's own report from its current run shows that (proto/state.md 6.10). */
-static bool has_state(const struct core *core, const struct member_view *view)
-{
-    struct wire_node_status space;
-    const struct wire_node_status *status =
-        store_node_status_transient(core->store, view->node, &space);
-    return status != NULL && status->generation == view->record->generation && !status->lacks_state;
-}
-
 static struct register_member describe_member(const struct core *core,
                                               const struct member_view *view)
 {
@@ -49,7 +40,7 @@ static struct register_member describe_member(const struct core *core,
         .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
         .live = live,
         .stable = view->status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS &&
-                  (votes || has_state(core, view)),
+                  (votes || peer_has_state(core, view->node)),
         .gone = view->status == MEMBER_LEFT || (live && leaving_is_announced(view->record)) ||
                 (!live && votes && swim_has_successor(core, view, VOTER_STABLE_MS)),
         .handicap =

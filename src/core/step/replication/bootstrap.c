@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "shoal/durability.h"
+#include "src/core/step/members/members.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/replication/replication.h"
 
@@ -69,13 +70,15 @@ static uint64_t equal_buckets(const struct core *core, const struct wire_digest 
 void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_digest *digest)
 {
     struct bootstrap *bootstrap = &core->bootstrap;
-    if (!bootstrap->pending)
+    if (!bootstrap->pending || peer_lacks_state(core, node))
         return;
     bootstrap->source = node;
     bootstrap->replied_boot_ms = core->now.boot_ms;
-    if (core->transfer.source != 0 &&
+    /* What matches early in the first transfer is outdated by its end. Later ones must count,
+     * because under constant writes they may all be long. */
+    if (core->transfer.source != 0 && !core->transfer.was_completed &&
         core->now.boot_ms >= core->transfer.changed_boot_ms + SYNC_PERIOD_MS)
-        return; /* What matches now is outdated by the end of a long transfer. */
+        return;
     bootstrap->equal_buckets |= equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
         bootstrap->pending = false;

@@ -1,7 +1,29 @@
 /* Sends queued updates to random members in dedicated packets, with hints about records they may
  * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
+#include "base/bytes.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
+
+/* A longer queue takes several flushes to send even once. */
+#define BACKLOG_BYTES ((size_t)64 << 10)
+
+/* A backlog of updates would repeat what the node's transfer brings. Only a synchronized sender
+ * can tell a new node by its missing status. */
+static bool is_spared_backlog(const struct core *core, uint64_t node)
+{
+    struct gossip_stats queue;
+    gossip_stats(core->gossip, &queue);
+    return queue.bytes[GOSSIP_STATE] > BACKLOG_BYTES && core->synced && !peer_has_state(core, node);
+}
+
+void broadcast_piggyback(struct core *core, uint64_t node, struct buf *packet)
+{
+    const size_t members_count = member_live_count(core->members);
+    if (is_spared_backlog(core, node))
+        gossip_fill_system(core->gossip, packet, DATAGRAM_BYTES_MAX, members_count);
+    else
+        (void)gossip_fill(core->gossip, packet, DATAGRAM_BYTES_MAX, members_count, true);
+}
 
 static void put_hints(struct core *core, struct buf *packet, size_t members_count)
 {
@@ -22,6 +44,12 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
 {
     buf_auto_t packet = BUF_INIT;
     struct address address = swim_address_of(&target->record->address);
+    if (is_spared_backlog(core, target->node)) {
+        gossip_fill_system(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count);
+        if (packet.size_bytes > 0)
+            effects_datagram(core->effects, target->node, &address, bytes_of_buf(&packet));
+        return;
+    }
     put_hints(core, &packet, members_count);
     for (int i = 0; i < GOSSIP_PACKETS_MAX; i++) {
         (void)gossip_fill(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count, false);
@@ -30,7 +58,7 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
         effects_datagram(core->effects, target->node, &address,
                          (struct bytes){packet.data, packet.size_bytes});
         if (i == 0 && peer_lacks_state(core, target->node))
-            break; /* A backlog of updates would repeat what its transfer brings. */
+            break; /* Its link is needed for the transfer. */
         buf_clear(&packet);
     }
 }

@@ -14,6 +14,7 @@
 #define SYNC_ASSUMED_MS      5000
 
 /* ---- broadcast.c */
+void broadcast_piggyback(struct core *core, uint64_t node, struct buf *packet);
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
 
 /* ---- relay.c */

@@ -61,6 +61,8 @@ struct transfer_pace {
     uint64_t older_sequence, newer_sequence, settled_sequence;
     uint32_t full_pages_count;
     bool is_behind;
+    bool is_unfinished; /* The last one failed, and this node has not caught up since. */
+    bool was_completed; /* One has reached its end in this run. */
 };
 
 /* See replication/archive.c. */

@@ -30,6 +30,8 @@ static void end_transfer(struct core *core, bool has_failed)
 {
     struct transfer_pace *transfer = &core->transfer;
     store_transfer_end(core->store);
+    transfer->is_unfinished =
+        has_failed || (transfer->is_unfinished && !peer_has_state(core, transfer->source));
     transfer->source = 0;
     transfer->is_behind = transfer->is_behind && has_failed;
     transfer->changed_boot_ms = core->now.boot_ms;
@@ -65,6 +67,7 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
         begin_transfer(core, node);
     if (before == STORE_TRANSFER_WAITING)
         note_page(core, message->as.digest.more);
+    core->transfer.was_completed |= after == STORE_TRANSFER_NONE;
     if (after == STORE_TRANSFER_NONE)
         end_transfer(core, false);
     else if (before == STORE_TRANSFER_WAITING && core->lacks_state &&
@@ -79,6 +82,8 @@ static void note_digest(struct core *core, uint64_t node, const struct address *
     core->differs = digest->root != store_digest(core->store, NULL);
     core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
     core->is_joining = core->is_joining && core->differs;
+    if (core->transfer.is_unfinished && !core->differs && peer_has_state(core, node))
+        core->transfer.is_unfinished = false;
     digests_note(core, node, !core->differs);
     if (core->transfer.source == 0 && !bootstrap_lacks_records(core))
         archive_take_digest(core, node, address, digest);
@@ -89,7 +94,7 @@ static bool expects_transfer(const struct core *core)
 {
     struct store_stats store;
     store_stats(core->store, &store);
-    return core->bootstrap.pending || core->transfer.is_behind ||
+    return core->bootstrap.pending || core->transfer.is_behind || core->transfer.is_unfinished ||
            (!core->synced && store.encoded_bytes > BEHIND_PAGES * STORE_RESPONSE_BYTES_MAX);
 }
 
@@ -146,6 +151,17 @@ static void continue_transfer(struct core *core)
     }
 }
 
+static bool has_possible_source(const struct core *core)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (!view.self && is_live_status(view.status) && !peer_lacks_state(core, view.node))
+            return true;
+    }
+    return false;
+}
+
 void transfers_settle(struct core *core)
 {
     struct transfer_pace *transfer = &core->transfer;
@@ -154,7 +170,9 @@ void transfers_settle(struct core *core)
     if (transfer->source != 0)
         continue_transfer(core);
     transfer->settled_sequence = core->persist_sequence;
-    const bool lacks_state = transfer->is_behind || core->bootstrap.pending ||
+    transfer->is_unfinished = transfer->is_unfinished && has_possible_source(core);
+    const bool lacks_state = transfer->is_behind || transfer->is_unfinished ||
+                             core->bootstrap.pending ||
                              core->bootstrap.sequence > core->persisted_sequence;
     if (lacks_state == core->lacks_state)
         return;

@@ -91,6 +91,9 @@ void gossip_clear(struct gossip *gossip);
  * members. O(appended * log n), or O(n) when continuing. */
 size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                    size_t members_count, bool fresh_target);
+/* Like `gossip_fill` for a fresh target, but leaves out the class GOSSIP_STATE. */
+void gossip_fill_system(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
+                        size_t members_count);
 /* Gets up to `hints_max` hints for a new target, or none unless `gossip_in_storm`. Each hint counts
  * as a transmission, and `gossip_fill` does not send the same update to this target. */
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
