@@ -72,6 +72,14 @@ static void mark_all(struct services *services)
     forget_dirty(services);
 }
 
+/* The limit must exceed what a full scan queues. Otherwise every change would restart the scan, and
+ * it would never end in a large and busy cluster. */
+static bool is_too_many(const struct services *services, size_t pending_count)
+{
+    return pending_count >=
+           SERVICES_DIRTY_MAX + services->scanned_count + services->workloads_count;
+}
+
 static void mark_key(struct services *services, const char *key)
 {
     for (size_t i = services->keys_count; i > 0; i--)
@@ -101,7 +109,7 @@ void services_object_changed(struct services *services, const char *key)
      * first Service and the first policy therefore trigger a full scan. */
     if ((input == INPUT_POLICY && services->policies_count == 0) ||
         (input == INPUT_SERVICE && services->entries_count == 0) ||
-        services->keys_count >= SERVICES_DIRTY_MAX)
+        is_too_many(services, services->keys_count))
         mark_all(services);
     else
         mark_key(services, key);
@@ -124,7 +132,7 @@ static void mark_within(struct services *services, const uint8_t workload_uid[st
         return;
     if (services->dirty_count == 0 || delay_ms < services->dirty_delay_ms)
         services->dirty_delay_ms = delay_ms;
-    if (services->dirty_count >= SERVICES_DIRTY_MAX)
+    if (is_too_many(services, services->dirty_count))
         mark_all(services);
     else
         mark_workload(services, workload_uid);
@@ -228,6 +236,7 @@ static void expand_all(struct services *services, const struct store *store)
     for (size_t i = 0; i < services->namespaces_count; i++)
         read_namespace(services, store, services->namespaces[i].name);
     services->all = false;
+    services->scanned_count = services->keys_count + services->dirty_count;
     services->dirty_delay_ms = 0;
 }
 

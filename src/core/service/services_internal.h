@@ -17,7 +17,7 @@
 
 /* Maximum removed Services remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024
-/* With more pending changes than this, everything is recomputed instead. */
+/* If the pending changes exceed a full scan by this many, a full scan replaces them. */
 #define SERVICES_DIRTY_MAX 4096
 
 /* Cost budget for the Services of one namespace, enough for 5,000 small Services or 50,000
@@ -144,6 +144,7 @@ struct services {
     size_t keys_count, keys_capacity;
     struct dirty_workload *dirty;
     size_t dirty_count, dirty_capacity;
+    size_t scanned_count; /* The keys and workloads that the last full scan queued. */
     uint64_t dirty_delay_ms; /* How long the most urgent workload in `dirty` may wait. */
     char **stale;            /* The namespaces with stale or removed entries, sorted. */
     size_t stale_count, stale_capacity;

@@ -792,12 +792,31 @@ START_TEST(the_services_of_an_address_are_limited)
 }
 END_TEST
 
+START_TEST(changes_do_not_restart_a_full_scan)
+{
+    struct world world = begin();
+    const struct services_source source = {.store = world.store};
+    char name[16];
+    for (int i = 0; i < 5000; i++) {
+        TEXT_FORMAT(name, "s%d", i);
+        put_service(&world, name, (uint8_t)i, 10, "'clusterIP':'None'");
+    }
+    for (int round = 0; !services_refresh(world.services, &source, 500); round++) {
+        ck_assert_int_lt(round, 50);
+        services_object_changed(world.services, "services/default/s0");
+    }
+    ck_assert_ptr_nonnull(services_find(world.services, "default", "s1"));
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/service/services");
     TCase *tcase = tcase_create("services");
     tcase_add_test(tcase, a_one_off_pod_is_no_endpoint);
     tcase_add_test(tcase, endpoints_follow_pods);
+    tcase_add_test(tcase, changes_do_not_restart_a_full_scan);
     tcase_add_test(tcase, the_last_endpoint_serves_until_it_is_gone);
     tcase_add_test(tcase, selectors_distinguish_versions);
     tcase_add_test(tcase, manual_endpoints);
