@@ -126,6 +126,10 @@ class Table:
             for _ in range(10):
                 for event in self.connection.lines():
                     with self.changed:
+                        if event.get('type') == 'ERROR' and event['object']['code'] == 410:
+                            print(f'# the watch of {path} expired, and starts again as an informer would', flush=True)
+                            self.rows, position = {}, ''
+                            break
                         for key, row in digest(event):
                             if row is None:
                                 self.rows.pop(key, None)
