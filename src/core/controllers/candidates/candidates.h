@@ -93,6 +93,10 @@ void preference_list_sort(struct preferences *preferences, const struct control_
 bool preference_list_is_behind(const struct preferences *preferences,
                                const struct control_workload *workload, uint32_t ordinal,
                                uint64_t node, size_t count);
+/* The same for this node, judged from a sample of a long list, which spares building all of it. */
+bool slot_is_far_behind(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, struct candidates *candidates,
+                        uint32_t ordinal, size_t count);
 /* Returns the slot's preference list, including nodes that declined or that inter-pod rules
  * exclude. `candidates` must already be computed. */
 struct preferences slot_full_preference_list(const struct reconcile_context *ctx,

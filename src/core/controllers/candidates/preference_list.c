@@ -2,6 +2,7 @@
  * (proto/placement.md). */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
@@ -132,13 +133,22 @@ bool preference_list_is_behind(const struct preferences *preferences,
 /* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* Finds the nodes of the slot's list. `whole` keeps the nodes that declined or that inter-pod rules
- * exclude. */
+/* With 1,000 nodes, a sample of this size shows to seven in eight that 16 others are ahead. */
+#define SAMPLE_NODES 128
+
+enum list_scope {
+    SCOPE_ALLOWED, /* Without the nodes that declined or that inter-pod rules exclude. */
+    SCOPE_WHOLE,
+    SCOPE_SAMPLE, /* The allowed ones among this node and the first SAMPLE_NODES. */
+};
+
 static struct preferences find_nodes(const struct reconcile_context *ctx,
                                      const struct control_workload *workload,
                                      const struct model_workload *spec,
-                                     struct candidates *candidates, uint32_t ordinal, bool whole)
+                                     struct candidates *candidates, uint32_t ordinal,
+                                     enum list_scope scope)
 {
+    const bool whole = scope == SCOPE_WHOLE;
     struct preferences preferences = {.retry_boot_ms = BOOT_MS_NEVER};
     if (candidates->count == 0)
         return preferences;
@@ -152,6 +162,9 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
     ctx->control->run_bytes +=
         affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
     for (size_t i = 0; i < candidates->count; i++) {
+        if (scope == SCOPE_SAMPLE && i >= SAMPLE_NODES &&
+            candidates->nodes[i].node != ctx->control->config.node)
+            continue;
         const struct control_member *member = &ctx->view->members[candidates->members[i]];
         char reason[PLACE_REASON_BYTES];
         if (!whole && workload->controller->per_node && member->node != ctx->control->config.node)
@@ -185,7 +198,8 @@ struct preferences slot_allowed_nodes(const struct reconcile_context *ctx,
         candidates = &others;
         candidates_find(ctx, workload, spec, candidates);
     }
-    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
+    struct preferences preferences =
+        find_nodes(ctx, workload, spec, candidates, ordinal, SCOPE_ALLOWED);
     ctx->control->run_bytes += others.affinity.cost_bytes;
     return preferences;
 }
@@ -225,6 +239,20 @@ struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
     return preferences;
 }
 
+bool slot_is_far_behind(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, struct candidates *candidates,
+                        uint32_t ordinal, size_t count)
+{
+    ASSERT(candidates->found);
+    if (candidates->count <= 2 * SAMPLE_NODES || workload->is_gang ||
+        admission_is_required(workload))
+        return false;
+    preferences_auto_t sample =
+        find_nodes(ctx, workload, candidates->spec, candidates, ordinal, SCOPE_SAMPLE);
+    room_filter(ctx, workload, candidates->spec, ordinal, &sample);
+    return preference_list_is_behind(&sample, workload, ordinal, ctx->control->config.node, count);
+}
+
 struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         struct candidates *candidates, uint32_t ordinal)
@@ -239,7 +267,8 @@ struct preferences slot_full_preference_list(const struct reconcile_context *ctx
                                              const struct model_workload *spec,
                                              struct candidates *candidates, uint32_t ordinal)
 {
-    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, true);
+    struct preferences preferences =
+        find_nodes(ctx, workload, spec, candidates, ordinal, SCOPE_WHOLE);
     preference_list_sort(&preferences, workload, ordinal);
     return preferences;
 }
@@ -251,7 +280,8 @@ struct preferences slot_successors(const struct reconcile_context *ctx,
 {
     size_t kept = 0;
     candidates_count_in_zone(candidates, node, false);
-    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
+    struct preferences preferences =
+        find_nodes(ctx, workload, spec, candidates, ordinal, SCOPE_ALLOWED);
     candidates_count_in_zone(candidates, node, true);
     room_filter(ctx, workload, spec, ordinal, &preferences);
     preference_list_sort(&preferences, workload, ordinal);

@@ -180,10 +180,14 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
     candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
     if (candidates == NULL)
         return;
-    preferences_auto_t preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
     const uint64_t step_ms = stretched_ms(ctx->view, SUCCESSOR_STEP_MS);
     const size_t turns = (ctx->view->now.boot_ms - begin_boot_ms) / step_ms + TURNS_AHEAD;
-    if (preference_list_is_behind(&preferences, workload, ordinal, control->config.node, turns)) {
+    const bool is_far_behind = slot_is_far_behind(ctx, workload, candidates, ordinal, turns);
+    preferences_auto_t preferences = is_far_behind
+                                         ? (struct preferences){.count = 0}
+                                         : slot_unsorted_list(ctx, workload, candidates, ordinal);
+    if (is_far_behind ||
+        preference_list_is_behind(&preferences, workload, ordinal, control->config.node, turns)) {
         workload_schedule(control, workload, begin_boot_ms + turns * step_ms);
         return;
     }

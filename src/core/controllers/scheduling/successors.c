@@ -88,8 +88,17 @@ static uint32_t own_rank(const struct search *search, const struct model_workloa
                          struct candidates *candidates, uint32_t ordinal)
 {
     const struct reconcile_context *ctx = search->ctx;
-    preferences_auto_t successors = slot_successors(ctx, search->workload, spec, candidates,
-                                                    ordinal, search->holders[ordinal].node);
+    const uint64_t holder = search->holders[ordinal].node;
+    ctx->control->run_bytes += NODE_BYTES * candidates->count;
+    /* The holder may be among the nodes ahead, but is no successor. */
+    candidates_count_in_zone(candidates, holder, false);
+    const bool is_far_behind =
+        slot_is_far_behind(ctx, search->workload, candidates, ordinal, SUCCESSORS_MAX + 1);
+    candidates_count_in_zone(candidates, holder, true);
+    if (is_far_behind)
+        return SUCCESSORS_MAX;
+    preferences_auto_t successors =
+        slot_successors(ctx, search->workload, spec, candidates, ordinal, holder);
     uint32_t rank = 0;
     bool found = false;
     for (size_t i = 0; i < successors.count && rank < SUCCESSORS_MAX && !found; i++) {
@@ -97,7 +106,6 @@ static uint32_t own_rank(const struct search *search, const struct model_workloa
         found = node == ctx->control->config.node;
         rank += !found;
     }
-    ctx->control->run_bytes += NODE_BYTES * candidates->count;
     return found ? rank : SUCCESSORS_MAX;
 }
 
