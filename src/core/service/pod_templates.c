@@ -220,15 +220,24 @@ static void free_template(struct pod_template *pod_template)
     mem_free(pod_template->filters);
 }
 
+/* Returns true if the pod shares a template that this pass has already read. */
+static bool is_covered(const struct reading *reading, const struct store_assignment_brief *pod)
+{
+    bool is_read = false;
+    for (size_t i = 0; reading->workload != NULL && i < reading->workload->templates_count; i++) {
+        const struct pod_template *each = &reading->workload->templates[i];
+        if (each->is_of_one_pod)
+            return false;
+        is_read |= each->used && each->template_hash == (pod->template_hash ^ pod->mutation);
+    }
+    return is_read && store_object_by_uid(reading->source->store, pod->pod_uid) == NULL;
+}
+
 static void read_pod(struct reading *reading, const struct wire_assignment *assignment)
 {
     struct pod_template read;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return; /* It has no address. */
     if (reading->workload == NULL)
         add_workload(reading, assignment);
-    reading->ready_count += assignment->ready;
     struct workload *workload = reading->workload;
     struct pod_template *pod_template = services_template(workload, assignment);
     /* A pod keeps its own labels while it terminates after the deletion of its object. */
@@ -287,8 +296,14 @@ void services_read_workload(struct services *services, const struct services_sou
         reading.reload = true;
         reading.workload->changed = false;
     }
-    STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = uid)
-        read_pod(&reading, assignment);
+    STORE_BRIEFS_FOREACH (pod, source->store, .workload_uid = uid) {
+        if (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+            pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
+            continue; /* It has no address. */
+        reading.ready_count += pod->ready;
+        if (!is_covered(&reading, pod))
+            read_pod(&reading, store_assignment(source->store, pod->node, pod->pod_uid));
+    }
     if (reading.workload == NULL)
         return;
     reading.workload->ready_count = reading.ready_count;

@@ -144,7 +144,7 @@ struct services {
     size_t keys_count, keys_capacity;
     struct dirty_workload *dirty;
     size_t dirty_count, dirty_capacity;
-    size_t scanned_count; /* The keys and workloads that the last full scan queued. */
+    size_t scanned_count;    /* The keys and workloads that the last full scan queued. */
     uint64_t dirty_delay_ms; /* How long the most urgent workload in `dirty` may wait. */
     char **stale;            /* The namespaces with stale or removed entries, sorted. */
     size_t stale_count, stale_capacity;
