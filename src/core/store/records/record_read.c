@@ -309,30 +309,28 @@ void store_each_workload_of_node(const struct store *store, uint64_t node,
         visit(context, workload_at(store, record_at(store, id)->workload)->uid);
 }
 
+static bool has_fresh_assignment(const struct store *store, uint64_t node,
+                                 const uint8_t pod_uid[static 16])
+{
+    const struct record *record = find_assignment(store, node, pod_uid);
+    return record != NULL && !record_is_stale(store, record);
+}
+
 const struct wire_assignment *store_assignment_of_pod(const struct store *store,
                                                       const uint8_t pod_uid[static 16])
 {
-    uint64_t found_node = 0;
-    uint32_t found = INDEX_NONE;
+    uint64_t found = 0;
     struct index_at at = index_first();
+    if (has_fresh_assignment(store, store->config.node, pod_uid))
+        return store_assignment(store, store->config.node, pod_uid);
     for (uint32_t number; (number = index_get(&store->nodes_by_hash, at)) != INDEX_NONE;
          at = index_next(&store->nodes_by_hash, at)) {
         const struct node *node = record_node_at(store, number);
-        if (node->more == NULL ||
-            (node->more->id < found_node && node->more->id != store->config.node))
-            continue;
-        struct record_probe probe = {
-            .kind = RECORD_ASSIGNMENT, .node = node->more->id, .pod_uid = pod_uid};
-        uint32_t id = record_find(store, &probe);
-        if (id == INDEX_NONE || record_at(store, id)->tombstone ||
-            record_is_stale(store, record_at(store, id)))
-            continue;
-        found = id;
-        found_node = node->more->id;
-        if (found_node == store->config.node)
-            break;
+        if (node->more != NULL && node->more->id > found &&
+            has_fresh_assignment(store, node->more->id, pod_uid))
+            found = node->more->id;
     }
-    return found != INDEX_NONE ? record_reader_assignment(store, found) : NULL;
+    return found != 0 ? store_assignment(store, found, pod_uid) : NULL;
 }
 
 static enum wire_pod_phase shared_phase_of(const struct store *store, const struct record *record)
