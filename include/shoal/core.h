@@ -434,12 +434,15 @@ struct core_member {
     boot_ms_t digest_equal_boot_ms, digest_differs_boot_ms;
 };
 
-/* Declares a pointer to each member in node ID order, including this node and dead ones. */
-#define CORE_MEMBERS_FOREACH(member, core_)                                                        \
-    for (struct core_members_walk member##_walk = {.core = (core_)}; member##_walk.index == 0;)    \
+/* Declares a pointer to each member in node ID order, including this node and dead ones. With
+ * `.name = ...` after the core, it skips the members with other names at little cost. */
+#define CORE_MEMBERS_FOREACH(member, ...)                                                          \
+    for (struct core_members_walk member##_walk = {.core = __VA_ARGS__};                           \
+         member##_walk.index == 0;)                                                                \
         for (const struct core_member *member; (member = core_next_member(&member##_walk)) != NULL;)
 struct core_members_walk {
     const struct core *core;
+    const char *name;
     size_t index;
     struct core_member member;
 };
@@ -447,6 +450,8 @@ const struct core_member *core_next_member(struct core_members_walk *walk);
 
 /* Returns false if the node is unknown. */
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
+/* Returns only its `record`, which is much cheaper; or NULL. */
+const struct wire_member *core_member_record(const struct core *core, uint64_t node);
 /* Returns true if all members support this wire schema version. Dead members count; those that left
  * or are too old to return do not. Use it to keep a feature off until all agents understand it.
  * O(n). */

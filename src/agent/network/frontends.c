@@ -44,13 +44,10 @@ static uint8_t protocol_of(enum model_protocol protocol)
 static bool is_outside_pod_network(const struct frontends *batch,
                                    const struct service_endpoint *endpoint)
 {
-    struct core_member member;
     if (endpoint->pod_name[0] == '\0')
         return true;
-    if (!core_member(batch->agent->core, endpoint->node, &member))
-        return false;
-    const uint8_t *ip = member.record->address.ip + 12;
-    return endpoint->ip == (load_be32(ip));
+    const struct wire_member *member = core_member_record(batch->agent->core, endpoint->node);
+    return member != NULL && endpoint->ip == load_be32(member->address.ip + 12);
 }
 
 static bool is_local(const struct frontends *batch, const struct service_endpoint *endpoint)

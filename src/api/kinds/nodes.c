@@ -248,8 +248,8 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name)
 {
-    CORE_MEMBERS_FOREACH (member, api->host.core)
-        if (member->listed && bytes_equal_string(member->record->name, name))
+    CORE_MEMBERS_FOREACH (member, api->host.core, .name = name)
+        if (member->listed)
             return nodes_present(api, member);
     return NULL;
 }

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/bytes.h"
 #include "src/api/lookup/lookup.h"
 
 uint64_t relay_self(struct api *api)
@@ -17,9 +16,9 @@ size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uin
 {
     size_t count = 0;
     *ret_node = 0;
-    CORE_MEMBERS_FOREACH (member, api->host.core)
+    CORE_MEMBERS_FOREACH (member, api->host.core, .name = name)
         if ((member->status == CORE_MEMBER_ALIVE || (member->listed && !only_alive)) &&
-            bytes_equal_string(member->record->name, name) && (count++ == 0 || member->listed))
+            (count++ == 0 || member->listed))
             *ret_node = member->node;
     return count;
 }

@@ -357,13 +357,21 @@ static struct core_member member_of_view(const struct core *core, const struct m
     return member;
 }
 
+const struct wire_member *core_member_record(const struct core *core, uint64_t node)
+{
+    struct member_view view;
+    return member_find(core->members, node, &view) ? view.record : NULL;
+}
+
 const struct core_member *core_next_member(struct core_members_walk *walk)
 {
-    const size_t index = walk->index++;
     struct member_view view;
-    if (index >= member_count(walk->core->members))
-        return NULL;
-    member_at(walk->core->members, index, &view);
+    do {
+        const size_t index = walk->index++;
+        if (index >= member_count(walk->core->members))
+            return NULL;
+        member_at(walk->core->members, index, &view);
+    } while (walk->name != NULL && !bytes_equal_string(view.record->name, walk->name));
     walk->member = member_of_view(walk->core, &view);
     return &walk->member;
 }
