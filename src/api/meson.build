@@ -290,6 +290,6 @@ api_lib = static_library('api',
     'write/validate.c',
     'write/write.c',
   ),
-  include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_dep, websocket_dep, spdy_dep, step_dep, http1_dep, htpasswd_dep, jwt_dep, dashboard_dep, jansson_dep],
+  include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_dep, websocket_dep, spdy_dep, step_dep, http1_dep, htpasswd_dep, jwt_dep, dashboard_dep, jansson_dep, zstd_dep],
   c_args: gnu_source)
 api_dep = declare_dependency(link_with: api_lib, include_directories: api_inc, dependencies: [base_dep, step_dep, http1_dep, model_dep])

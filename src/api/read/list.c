@@ -140,7 +140,7 @@ static void put_prepared(struct list_response *list_response, unsigned tag, stru
     if ((item.text == NULL && !list_response->cursor.is_summary) || view->table || view->partial) {
         conversion_queue_push(list_response->queue, tag, view_tree(view, api, item));
     } else if (tag == TAG_REMAINDER) {
-        remainder_add_shared(list_response->remainder, item.text);
+        remainder_add_object(api, list_response->remainder, view, item.text);
         presented_release(item);
     } else {
         put_separator(list_response);
@@ -255,7 +255,7 @@ static void fail_rotated(struct list_response *list_response)
 static bool pump_remainder(void *state)
 {
     struct list_response *list_response = state;
-    const struct remainder *remainder = list_response->remainder;
+    struct remainder *remainder = list_response->remainder;
     list_response->taken = false;
     for (; list_response->next < remainder->texts_count &&
            list_response->count < list_response->limit;

@@ -2,15 +2,18 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <zstd.h>
 
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "seal/at_rest.h"
 
-#define SEAL_CONTEXT "remainder"
+#define SEAL_CONTEXT         "remainder"
+#define DICTIONARY_BYTES_MAX 8192
 
 /* ---- Limits */
 
@@ -27,6 +30,9 @@ static void drop(struct api *api, struct remainder *remainder)
         rendered_release(remainder->items[i].shared);
     buf_fini(&remainder->query);
     buf_fini(&remainder->data);
+    buf_fini(&remainder->dictionary);
+    ZSTD_freeCCtx(remainder->compressor);
+    ZSTD_freeDCtx(remainder->decompressor);
     mem_free(remainder->items);
     mem_free(remainder);
 }
@@ -113,6 +119,7 @@ struct remainder *remainder_new(struct api_request *request, const struct model_
                                     .revision = revision,
                                     .query = BUF_INIT,
                                     .data = BUF_INIT,
+                                    .dictionary = BUF_INIT,
                                     .is_sealed = kind->sealed,
                                     .users_count = 1};
     put_query(request, &remainder->query);
@@ -133,6 +140,30 @@ bool remainder_add(struct api *api, struct remainder *remainder, const struct li
     return !remainder->is_truncated;
 }
 
+static bool compresses(const struct remainder *remainder)
+{
+    return !remainder->is_sealed && bytes_held(remainder) > REMAINDER_PLAIN_BYTES_MAX;
+}
+
+static void append_compressed(struct remainder *remainder, struct remainder_item *item,
+                              struct bytes text)
+{
+    struct buf *dictionary = &remainder->dictionary;
+    const size_t bytes_max = ZSTD_compressBound(text.size_bytes);
+    MEM_AUTO uint8_t *packed = mem_alloc(1, bytes_max);
+    if (remainder->compressor == NULL)
+        remainder->compressor = ZSTD_createCCtx();
+    ASSERT(remainder->compressor != NULL);
+    if (dictionary->size_bytes == 0)
+        buf_append(dictionary, text.data, min_u64(text.size_bytes, DICTIONARY_BYTES_MAX));
+    const size_t size_bytes =
+        ZSTD_compress_usingDict(remainder->compressor, packed, bytes_max, text.data,
+                                text.size_bytes, dictionary->data, dictionary->size_bytes, 1);
+    ASSERT(!ZSTD_isError(size_bytes));
+    buf_append(&remainder->data, packed, size_bytes);
+    item->plain_bytes = text.size_bytes;
+}
+
 void remainder_add_text(struct api *api, struct remainder *remainder, struct bytes text)
 {
     ASSERT(remainder->texts_count < remainder->count);
@@ -140,13 +171,23 @@ void remainder_add_text(struct api *api, struct remainder *remainder, struct byt
     item->text_offset = remainder->data.size_bytes;
     if (remainder->is_sealed && text.size_bytes > 0)
         seal_text(api->change_log_key, SEAL_CONTEXT, text, &remainder->data);
+    else if (compresses(remainder) && text.size_bytes > 0)
+        append_compressed(remainder, item, text);
     else
         buf_append_bytes(&remainder->data, text);
     item->text_bytes = remainder->data.size_bytes - item->text_offset;
 }
 
-void remainder_add_shared(struct remainder *remainder, struct rendered *text)
+void remainder_add_object(struct api *api, struct remainder *remainder, const struct view *view,
+                          struct rendered *text)
 {
+    if (text->body.size_bytes == 0 && compresses(remainder)) {
+        buf_auto_t formatted = BUF_INIT;
+        (void)view_list_item(view, api, (struct presented){.text = rendered_hold(text)},
+                             &formatted);
+        remainder_add_text(api, remainder, bytes_of_buf(&formatted));
+        return;
+    }
     ASSERT(remainder->texts_count < remainder->count);
     remainder->items[remainder->texts_count++].shared = rendered_hold(text);
     remainder->shared_bytes += rendered_own_bytes(text) + text->body.size_bytes;
@@ -196,7 +237,22 @@ void remainder_cursor(const struct remainder *remainder, size_t index,
     TEXT_COPY(ret_cursor->after, (const char *)at + 1);
 }
 
-bool remainder_put_text(struct api *api, const struct remainder *remainder,
+static void put_decompressed(struct remainder *remainder, struct bytes packed, size_t plain_bytes,
+                             struct buf *text)
+{
+    const struct buf *dictionary = &remainder->dictionary;
+    MEM_AUTO uint8_t *plain = mem_alloc(1, plain_bytes);
+    if (remainder->decompressor == NULL)
+        remainder->decompressor = ZSTD_createDCtx();
+    ASSERT(remainder->decompressor != NULL);
+    const size_t size_bytes =
+        ZSTD_decompress_usingDict(remainder->decompressor, plain, plain_bytes, packed.data,
+                                  packed.size_bytes, dictionary->data, dictionary->size_bytes);
+    ASSERT(size_bytes == plain_bytes);
+    buf_append(text, plain, plain_bytes);
+}
+
+bool remainder_put_text(struct api *api, struct remainder *remainder,
                         const struct remainder_item *item, const struct view *view,
                         struct buf *text)
 {
@@ -206,6 +262,9 @@ bool remainder_put_text(struct api *api, const struct remainder *remainder,
     const struct bytes stored = {remainder->data.data + item->text_offset, item->text_bytes};
     if (remainder->is_sealed)
         return seal_text_open(api->change_log_key, SEAL_CONTEXT, stored, text);
-    buf_append_bytes(text, stored);
+    if (item->plain_bytes > 0)
+        put_decompressed(remainder, stored, item->plain_bytes, text);
+    else
+        buf_append_bytes(text, stored);
     return true;
 }

@@ -5,7 +5,9 @@
 
 #include "src/api/resource/resource.h"
 
-/* About 16,000 pods. A longer list is truncated. */
+/* Beyond this size, about 1,000 pods, texts are compressed. Objects of one kind are much alike. */
+#define REMAINDER_PLAIN_BYTES_MAX ((size_t)4 << 20)
+/* A longer list is truncated. */
 #define REMAINDER_BYTES_MAX ((size_t)32 << 20)
 /* Above either limit, the remainders that were used least recently are dropped. */
 #define REMAINDERS_BYTES_MAX ((size_t)64 << 20)
@@ -18,14 +20,18 @@ struct remainder_item {
     /* The object, or else its finished text. Neither if it turned out not to match. */
     struct rendered *shared;
     size_t text_offset, text_bytes;
+    size_t plain_bytes; /* 0 if the text is not compressed. */
 };
 
 struct remainder {
     TAILQ_ENTRY(remainder) link;
     uint64_t tenant; /* See `access_tenant`. No other tenant can use it, and thus keep it. */
     uint64_t revision;
-    struct buf query; /* The parts of the request that determine the items. */
-    struct buf data;  /* Cursors and texts. The texts of Secrets are encrypted. */
+    struct buf query;      /* The parts of the request that determine the items. */
+    struct buf data;       /* Cursors and texts. The texts of Secrets are encrypted. */
+    struct buf dictionary; /* The start of the first compressed text. */
+    struct ZSTD_CCtx_s *compressor;
+    struct ZSTD_DCtx_s *decompressor;
     struct remainder_item *items;
     size_t count, capacity;
     size_t texts_count;  /* The items before this index have their text. */
@@ -44,8 +50,10 @@ struct remainder *remainder_new(struct api_request *request, const struct model_
 bool remainder_add(struct api *api, struct remainder *remainder, const struct list_cursor *cursor);
 /* Sets the text of the first item that has none. */
 void remainder_add_text(struct api *api, struct remainder *remainder, struct bytes text);
-/* The same with a reference to the object, which is formatted only if its page is read. */
-void remainder_add_shared(struct remainder *remainder, struct rendered *text);
+/* The same from an object. Where a reference to it costs little memory, it is formatted only if its
+ * page is read. */
+void remainder_add_object(struct api *api, struct remainder *remainder, const struct view *view,
+                          struct rendered *text);
 
 /* Returns the remainder that has the item at the request's continue token, or NULL. The caller must
  * release it. */
@@ -54,7 +62,7 @@ struct remainder *remainder_find(struct api_request *request, const struct list_
 void remainder_cursor(const struct remainder *remainder, size_t index,
                       struct list_cursor *ret_cursor);
 /* Returns false if the item can no longer be decrypted. */
-bool remainder_put_text(struct api *api, const struct remainder *remainder,
+bool remainder_put_text(struct api *api, struct remainder *remainder,
                         const struct remainder_item *item, const struct view *view,
                         struct buf *text);
 /* The remainder stays for `keep_ms` if it is complete. It may be NULL. */

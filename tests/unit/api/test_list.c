@@ -259,6 +259,36 @@ START_TEST(a_list_continues_after_a_truncated_remainder)
 }
 END_TEST
 
+START_TEST(a_long_remainder_is_compressed)
+{
+#define JOBS "/apis/batch/v1/namespaces/default/jobs"
+    enum { VALUE_BYTES = 200000, COUNT = 2 * REMAINDER_PLAIN_BYTES_MAX / VALUE_BYTES };
+    char url[512] = JOBS "?limit=7";
+    json_auto_t *paged = json_array();
+    for (int i = 0; i < COUNT; i++) {
+        buf_auto_t body = BUF_INIT;
+        buf_printf(&body,
+                   "{\"metadata\":{\"name\":\"j%d\",\"annotations\":{\"a\":\"%*d\"}},"
+                   "\"spec\":{\"suspend\":true,\"template\":{\"spec\":{\"restartPolicy\":\"Never\","
+                   "\"containers\":[{\"name\":\"a\",\"image\":\"a\"}]}}}}",
+                   i, VALUE_BYTES, i);
+        again("POST", JOBS, buf_text(&body), 201);
+    }
+    rig_turn(&rig, 1000);
+    do {
+        again("GET", url, NULL, 200);
+        const struct remainder *rest = TAILQ_FIRST(&rig.api->remainders);
+        ck_assert_uint_lt(rest->shared_bytes + rest->data.size_bytes,
+                          REMAINDER_PLAIN_BYTES_MAX + 2 * VALUE_BYTES);
+        json_array_extend(paged, field_at(response.json, "items"));
+        TEXT_FORMAT(url, JOBS "?limit=7&continue=%s", at(&response, "metadata.continue"));
+    } while (at(&response, "metadata.continue")[0] != '\0');
+    again("GET", JOBS, NULL, 200);
+    ck_assert_uint_eq(json_array_size(paged), COUNT);
+    ck_assert(json_equal(paged, field_at(response.json, "items")));
+}
+END_TEST
+
 START_TEST(a_list_of_any_version_has_one_page)
 {
     again("GET", ROLES "?limit=7&resourceVersion=0", NULL, 200);
@@ -602,6 +632,7 @@ int main(void)
     tcase_add_test(tcase, a_token_reveals_no_name_that_was_not_selected);
     tcase_add_test(tcase, a_remainder_keeps_secrets_encrypted);
     tcase_add_test(tcase, a_list_continues_after_a_truncated_remainder);
+    tcase_add_test(tcase, a_long_remainder_is_compressed);
     tcase_add_test(tcase, a_list_of_any_version_has_one_page);
     tcase_add_test(tcase, changes_during_a_list_appear_in_the_watch);
     tcase_add_loop_test(tcase, a_watch_continues_the_list_of_a_slow_node, 0,
