@@ -14,8 +14,8 @@ enum { UNDELIVERED, IN_TRANSIT };
 /* A new Event waits this long, so that one request carries the Events of a whole pod start. */
 #define DELAY_MS             30
 #define RETRY_MS             500
-#define BATCH_BYTES_MAX      ((size_t)256 << 10)
-#define BATCH_NAMESPACES_MAX 64
+#define BATCH_BYTES_MAX      ((size_t)1 << 20)
+#define BATCH_NAMESPACES_MAX 128
 /* Expired Events are never served, so freeing them is not urgent. */
 #define SWEEP_MS 300000
 /* Every delivery costs both holders a handshake, so the nodes of a larger cluster take turns. */
@@ -181,7 +181,8 @@ static void fill_batch(struct events *events, struct event_namespace *namespace,
         return;
     namespace->undelivered = false;
     TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
-        if (holders->count == 1 || batch->size_bytes >= BATCH_BYTES_MAX)
+        if (holders->count == 1 || namespace->common_mark == holders->identity ||
+            batch->size_bytes >= BATCH_BYTES_MAX)
             break;
         if (entry->mark == holders->identity)
             continue;
@@ -189,7 +190,10 @@ static void fill_batch(struct events *events, struct event_namespace *namespace,
         event_record_write(&event, batch);
         entry->mark = IN_TRANSIT;
         namespace->is_in_transit = true;
+        namespace->common_mark = 0;
     }
+    if (entry == NULL && !namespace->is_in_transit)
+    namespace->common_mark = holders->identity;
     if (!namespace->is_in_transit && !holders->has_self)
         event_store_drop(&events->store, namespace, is_delivered, holders);
 }

@@ -8,6 +8,7 @@
 void event_store_init(struct event_store *store)
 {
     TAILQ_INIT(&store->namespaces);
+    store->recent = NULL;
     store->size_bytes = 0;
 }
 
@@ -24,6 +25,7 @@ static void free_if_empty(struct event_store *store, struct event_namespace *nam
     if (namespace->events.count > 0)
         return;
     TAILQ_REMOVE(&store->namespaces, namespace, link);
+    store->recent = NULL;
     mem_free(namespace);
 }
 
@@ -41,10 +43,12 @@ void event_store_fini(struct event_store *store)
 
 struct event_namespace *event_store_namespace(struct event_store *store, const char *name)
 {
-    struct event_namespace *namespace = TAILQ_FIRST(&store->namespaces);
-    while (namespace != NULL && !string_equal(namespace->name, name))
-    namespace = TAILQ_NEXT(namespace, link);
-    return namespace;
+    if (store->recent != NULL && string_equal(store->recent->name, name))
+        return store->recent;
+    TAILQ_FOREACH (store->recent, &store->namespaces, link)
+        if (string_equal(store->recent->name, name))
+            break;
+    return store->recent;
 }
 
 struct text_entry *event_store_find(struct event_store *store, const char *key)
@@ -96,6 +100,8 @@ bool event_store_merge(struct event_store *store, const struct text_object *even
     if (entry == NULL)
         return false;
     entry->mark = mark;
+    namespace->common_mark =
+        namespace->events.count == 1 || namespace->common_mark == mark ? mark : 0;
     namespace->undelivered = true;
     enforce_limits(store, namespace);
     return true;

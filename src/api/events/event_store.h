@@ -20,12 +20,15 @@ struct event_namespace {
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
     struct text_table events;       /* An entry's mark is its delivery state (delivery.c). */
     bool undelivered;               /* Some Events may not have reached their holders. */
+    uint64_t common_mark;           /* A mark that all entries are known to have, or 0. */
     bool is_in_transit;             /* The current delivery has some of them. */
     boot_ms_t paused_until_boot_ms; /* No delivery begins earlier; 0 before the first one. */
 };
 
 struct event_store {
     TAILQ_HEAD(, event_namespace) namespaces;
+    struct event_namespace
+        *recent; /* The last one found, or NULL. Batches are grouped by namespace. */
     size_t size_bytes;
 };
 
