@@ -470,7 +470,8 @@ static void confirm(struct core *core, struct commit *commit)
     ASSERT(commit->phase == COMMIT_REPLICATING && commit->waiting == 0);
     const struct wire_object *record = &commit->proposal.record;
     bool lost = commit->verdict == WIRE_COMMIT_VERDICT_REJECTED ||
-                outcome_of(core, commit, record->version.hlc) == STORE_OUTCOME_LOST;
+                outcome_of(core, commit, record->version.hlc) == STORE_OUTCOME_LOST ||
+                store_lost_to_collection(core->store, commit->key, record->uid, record->version);
     bool is_in_doubt = commit->verdict == WIRE_COMMIT_VERDICT_UNKNOWN ||
                        store_may_have_lost(core->store, commit->key, record->uid, record->version,
                                            record->precedence);

@@ -106,6 +106,14 @@ bool store_has_bypassed(const struct store *store, const char *key,
            last->precedence <= base_precedence && base_precedence < record->precedence;
 }
 
+bool store_lost_to_collection(const struct store *store, const char *key,
+                              const uint8_t uid[static 16], struct wire_version version)
+{
+    const struct version *tombstone = entry_tombstone(store, key, uid);
+    return tombstone != NULL && tombstone->by_controller &&
+           outcome_after(tombstone, version) == STORE_OUTCOME_LOST;
+}
+
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
                          struct wire_version version, uint64_t precedence)
 {

@@ -640,6 +640,22 @@ START_TEST(a_write_of_a_deleted_object_is_not_confirmed_by_a_majority)
 }
 END_TEST
 
+/* Controllers do not coordinate their deletions. Their requests have the highest IDs. */
+START_TEST(a_write_that_crosses_the_deletion_by_a_controller_is_a_conflict)
+{
+    const struct core_request deletion = {
+        .id = UINT64_MAX, .verb = CORE_DELETE, .key = KEY};
+    ck_assert_int_eq(await(swap(first, "{}"), 20), ERROR_NONE);
+    cluster_agree(&c, 1000);
+    isolate(first, true);
+    cluster_step(&c, a, &(struct event){.kind = EVENT_REQUEST, .request = deletion});
+    cluster_run(&c, 10);
+    const uint64_t request = swap(first, "{\"n\":1}");
+    isolate(first, false);
+    ck_assert_int_eq(await(request, 1000), ERROR_CONFLICT);
+}
+END_TEST
+
 /* Cuts the peers of the bit mask `side` off from the others. */
 static void split(uint32_t side, bool cut)
 {
@@ -940,6 +956,7 @@ int main(void)
     tcase_add_test(tcase, a_deletion_outlasts_its_coordinator);
     tcase_add_test(tcase, a_write_that_has_lost_is_not_confirmed_by_a_majority);
     tcase_add_test(tcase, a_write_of_a_deleted_object_is_not_confirmed_by_a_majority);
+    tcase_add_test(tcase, a_write_that_crosses_the_deletion_by_a_controller_is_a_conflict);
     tcase_add_loop_test(tcase, a_returning_node_learns_that_its_object_was_deleted, 0, 2);
     tcase_add_test(tcase, a_handover_asks_a_quorum_of_the_voters);
     tcase_add_test(tcase, a_handover_asks_the_previous_coordinator);

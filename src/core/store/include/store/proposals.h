@@ -45,6 +45,9 @@ enum store_outcome store_outcome_of(const struct store *store, const char *key,
  * proposed `record`. This needs no history, which a large object lacks. */
 bool store_has_bypassed(const struct store *store, const char *key,
                         const struct wire_object *record, uint64_t base_precedence);
+/* Returns true if a controller has deleted the object without having seen the version. */
+bool store_lost_to_collection(const struct store *store, const char *key,
+                              const uint8_t uid[static 16], struct wire_version version);
 /* For a version that a coordinator has accepted. Returns true if it has lost, or if the history
  * does not show that it has survived a change of the term. */
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
