@@ -15,6 +15,7 @@
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "gateway/controller.h"
+#include "model/kube/shoal.h"
 #include "shoal/durability.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/cluster_controllers.h"
@@ -41,12 +42,13 @@ _Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of
 
 /* Controllers search earlier versions for pod templates, run-once permits and undone moves of
  * volumes. Nodes also keep the images that earlier templates name. */
-static bool needs_earlier_bodies(const char *key)
+static bool needs_earlier_body(const struct store_object *version)
 {
-    static const bool is_searched[MODEL_KINDS_COUNT] = {
-        [MODEL_KIND_JOBPROGRESS] = true, [MODEL_KIND_VOLUMEBINDING] = true};
-    const struct model_kind_info *kind = model_key_kind(key);
-    return kind != NULL && (kind->pod_keys != NULL || is_searched[kind->kind]);
+    const struct model_kind_info *kind = model_key_kind(version->key);
+    return kind != NULL &&
+           (kind->pod_keys != NULL || kind == model_kind_info(MODEL_KIND_VOLUMEBINDING) ||
+            (kind == model_kind_info(MODEL_KIND_JOBPROGRESS) &&
+             KUBE_OF(permit, version)->step != 0));
 }
 
 static struct store *new_store(const struct core_config *config)
@@ -63,7 +65,7 @@ static struct store *new_store(const struct core_config *config)
         .shared = config->shared,
     };
     struct store *store = store_new(&limits);
-    store_limit_history(store, needs_earlier_bodies);
+    store_limit_history(store, needs_earlier_body);
     return store;
 }
 

@@ -199,8 +199,9 @@ struct set_aside {
 
 struct store {
     struct store_config config;
-    bool (*needs_bodies)(const char *key); /* See `store_limit_history`. NULL keeps them all. */
-    size_t cluster_objects_max;            /* Set by `store_limit_writes`. */
+    bool (*needs_body)(
+        const struct store_object *version); /* See `store_limit_history`. NULL keeps them all. */
+    size_t cluster_objects_max;              /* Set by `store_limit_writes`. */
     struct hlc hlc;
     uint64_t precedence_max; /* Of all versions that were merged since the start. */
     struct store_clock clock;

@@ -151,9 +151,10 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
     return take(merge, id, verdict);
 }
 
-void store_limit_history(struct store *store, bool (*needs_bodies)(const char *key))
+void store_limit_history(struct store *store,
+                         bool (*needs_body)(const struct store_object *version))
 {
-    store->needs_bodies = needs_bodies;
+    store->needs_body = needs_body;
 }
 
 /* Returns true if a user may have to recover the body of the version that follows `newer`. If the
@@ -176,11 +177,10 @@ static void trim(struct store *store, uint32_t id)
 {
     struct version *head = entry_at(store, id)->head, *newer = head;
     const char *key = head->view.key;
-    const bool needs_bodies = store->needs_bodies == NULL || store->needs_bodies(key);
     size_t left = string_has_prefix(key, "status/") ? 0 : store->config.history_max, bytes = 0;
     for (; left > 0 && newer->next != NULL && newer->next->schema <= head->schema; left--) {
-        if (!needs_bodies && newer->next->view.body.size_bytes > 0 &&
-            !may_be_missed(store, head, newer))
+        if (store->needs_body != NULL && newer->next->view.body.size_bytes > 0 &&
+            !store->needs_body(&newer->next->view) && !may_be_missed(store, head, newer))
             entry_drop_body(store, &newer->next);
         bytes += newer->next->encoded_bytes;
         if (bytes > HISTORY_BYTES_MAX)

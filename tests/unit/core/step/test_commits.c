@@ -643,8 +643,7 @@ END_TEST
 /* Controllers do not coordinate their deletions. Their requests have the highest IDs. */
 START_TEST(a_write_that_crosses_the_deletion_by_a_controller_is_a_conflict)
 {
-    const struct core_request deletion = {
-        .id = UINT64_MAX, .verb = CORE_DELETE, .key = KEY};
+    const struct core_request deletion = {.id = UINT64_MAX, .verb = CORE_DELETE, .key = KEY};
     ck_assert_int_eq(await(swap(first, "{}"), 20), ERROR_NONE);
     cluster_agree(&c, 1000);
     isolate(first, true);

@@ -278,7 +278,7 @@ START_TEST(history_is_bounded_in_bytes)
 }
 END_TEST
 
-static bool needs_no_bodies(const char *key)
+static bool needs_no_bodies(const struct store_object *version)
 {
     return false;
 }

@@ -314,9 +314,9 @@ static void random_change(struct store *store, struct prng *prng, uint64_t ms,
     store_put_object(store, at_ms(ms), &object, STORE_REMOTE, change);
 }
 
-static bool needs_bodies(const char *key)
+static bool needs_bodies(const struct store_object *version)
 {
-    return key[0] == 'a';
+    return version->key[0] == 'a';
 }
 
 /* At any point, restoring the persisted records in any order gives the same state, and the disk
