@@ -9,14 +9,18 @@ RECORD=${SHOAL_RECORD:-$SHOAL_ROOT/tests/release/results.tsv}
 _record_git() { git -c safe.directory='*' -C "$SHOAL_ROOT" "$@"; }
 _record_sources=(-- . ':!tests/release/results.tsv')
 
+# _record_tested COMMIT: prints the last commit up to COMMIT that changed more than the record. Committing results
+# therefore changes neither the commit under test nor its seeds.
+_record_tested() { _record_git rev-list -1 "$1" "${_record_sources[@]}"; }
+
 # record_commit: prints the commit under test.
 record_commit() {
-    _record_git rev-parse --short=8 HEAD | tr -d '\n'
+    printf %.8s "$(_record_tested HEAD)"
     [[ -z $(_record_git status --porcelain "${_record_sources[@]}") ]] || printf '+'
 }
 
 # record_seed: prints a number that depends only on the commit, so that seeds vary but a failure can be reproduced.
-record_seed() { printf '%d' "0x$(_record_git rev-parse HEAD | cut -c 1-7)"; }
+record_seed() { printf '%d' "0x$(_record_tested HEAD | cut -c 1-7)"; }
 
 # record_run PART COMMIT LOG COMMAND...: runs COMMAND with its output in LOG, and sets record_result. The row is written
 # first, so a run that is killed stays in the record as `interrupted`.
@@ -70,7 +74,7 @@ record_is_done() {
     IFS=$'\t' read -r _ commit _ _ result _ < <(record_row "$1") || return 1
     [[ $result == passed && $commit != *+ ]] || return 1
     if [[ -n ${2:-} ]]; then
-        _record_git merge-base --is-ancestor "$2" "$commit" 2>/dev/null
+        _record_git merge-base --is-ancestor "$(_record_tested "$2")" "$commit" 2>/dev/null
     else
         _record_git diff --quiet "$commit" "${_record_sources[@]}" 2>/dev/null
     fi

@@ -22,6 +22,7 @@ PARTS = {
     "lane-1": ("1", "echo one | timeout 20 tee build-pipe"),
     "lane-2": ("2", "timeout 20 cat build-pipe"),
     "lane-alone": ("alone", "mkfifo build-pipe"),
+    "seed": ("extra", "echo record: $COMMIT_SEED"),
 }
 
 
@@ -87,12 +88,22 @@ class Record(unittest.TestCase):
         self.assertEqual(self.rows("part", "result"), ["x-good passed", "x-mixed passed"])
         self.assertEqual(self.runs(), ["x-good", "x-mixed", "x-mixed"])
 
+    def test_committed_results_keep_the_commit_and_its_seeds(self):
+        self.release("x-good")
+        second = self.commit()
+        self.release(f"--resume={second}", "x-good", "seed")
+        self.assertEqual(self.runs(), ["x-good", "seed"])
+        self.assertEqual(self.rows("commit", "detail")[1], f"{self.first} {int(self.first[:7], 16)}")
+        self.assertEqual(subprocess.check_output([ROOT / "src/cmd/commit.sh", self.root], text=True)[:8], self.first)
+
     def test_resume_after_a_change_needs_a_commit(self):
         self.release("x-good")
         (self.root / "source.c").touch()
         second = self.commit()
         self.release(f"--resume={self.first}", "x-good")
         self.assertEqual(self.rows("commit"), [self.first])
+        self.assertRegex(self.release("--status").stdout, "x-good +outdated")
+        self.assertRegex(self.release(f"--status={self.first}").stdout, "x-good +passed")
         self.release("--resume", "x-good")
         self.assertEqual(self.rows("commit"), [second])
 
