@@ -4,7 +4,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/qos.h"
-#include "network/dns_port.h"
 #include "network/podnet.h"
 #include "service/service.h"
 #include "shoal/finished.h"
@@ -107,10 +106,7 @@ static void on_memory_pressure(void *user, bool is_active)
 
 static void on_ingress_proxy(void *user, const char *problem)
 {
-    struct agent *agent = user;
-    if (podnet_follow_dns_port(agent->podnet))
-        services_reinstall(agent);
-    ingress_proxy_serving(agent, problem);
+    ingress_proxy_serving(user, problem);
 }
 
 static void on_unusable(void *user, const struct error *error)

@@ -211,7 +211,7 @@ static int find_digest(struct agent *agent, const char *text,
 }
 
 /* A manifest from a registry can list any digest as the blob of a layer that the node already has.
- * That must not reveal the manifest or configuration of another image, or a source volume. */
+ * That must not reveal the manifest or configuration of another image. */
 static bool names_an_image(struct agent *agent, const char *digest)
 {
     struct image_reference reference;
@@ -235,8 +235,7 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     bool found = false;
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
         found = found || string_equal(field_text(layer, "digest"), digest);
-    found = (found && !names_an_image(agent, digest) &&
-             !image_blob_is_tree(agent->image_store, digest)) ||
+    found = (found && !names_an_image(agent, digest)) ||
             string_equal(field_text(manifest, "config.digest"), digest);
     return found;
 }

@@ -375,7 +375,7 @@ void frontends_add_dns(struct frontends *batch, const struct services *services)
         *frontend = (struct podnet_frontend){.ip = model_dns_service_ip(services_range(services)),
                                              .protocol = protocols[i],
                                              .port = DNS_PORT};
-        put_single_backend(batch, ip, podnet_dns_port(batch->agent->podnet), frontend);
+        put_single_backend(batch, ip, PODNET_DNS_SERVER_PORT, frontend);
     }
 }
 

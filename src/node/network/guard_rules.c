@@ -41,6 +41,7 @@
 #include "base/address_scope.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "network/dns_port.h"
 #include "network/metadata.h"
 #include "src/node/network/nft.h"
 #include "src/node/network/podnet_internal.h"
@@ -165,7 +166,7 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     for (size_t i = 0; i < ARRAY_LENGTH(protocols); i++) {
         nft_rule_begin(nft, "guard-input");
         nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
-        nft_match_port(nft, protocols[i], podnet->dns_port);
+        nft_match_port(nft, protocols[i], PODNET_DNS_SERVER_PORT);
         end_rule(nft, NFT_JUMP, "dns-clients");
     }
     nft_rule_begin(nft, "dns-clients");

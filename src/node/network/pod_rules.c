@@ -47,6 +47,7 @@
 #include "base/array.h"
 #include "base/compare.h"
 #include "base/memory.h"
+#include "network/dns_port.h"
 #include "src/node/network/nft.h"
 #include "src/node/network/podnet_internal.h"
 
@@ -418,7 +419,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     begin_table(&nft, podnet->name);
     for (size_t i = 0; i < ARRAY_LENGTH(chains); i++)
         nft_chain(&nft, &chains[i]);
-    podnet_redirect_dns(&nft, "published", podnet_gateway_ip(podnet), podnet->dns_port);
+    podnet_redirect_dns(&nft, "published", podnet_gateway_ip(podnet), PODNET_DNS_SERVER_PORT);
     put_published(&nft);
     put_postrouting(podnet, &nft);
     put_mss_clamp(&nft);

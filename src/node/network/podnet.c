@@ -38,7 +38,6 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->virtual_bits = config->virtual_bits;
     podnet->watch_fd = -1;
     podnet->has_policies = true;
-    podnet->dns_port = podnet_find_dns_port(podnet);
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     ASSERT(pthread_mutex_init(&podnet->reviewed_lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));

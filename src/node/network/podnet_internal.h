@@ -153,8 +153,7 @@ struct podnet {
     bool gateway_dirty, rules_dirty;
     char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
     bool overlap_dirty;
-    uint16_t dns_port; /* See podnet_dns_port(). */
-    bool unsupported;  /* The kernel lacks nf_tables. */
+    bool unsupported; /* The kernel lacks nf_tables. */
     /* The host's settings before any agent changed them. */
     bool forwarding_was_off, redirects_were_off, liberal_was_off;
     unsigned long old_close_wait_s; /* 0 if unknown. */
@@ -302,7 +301,6 @@ bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16
 /* `set` has the masqueraded frontends. */
 void podnet_put_loopback_rules(const struct podnet *podnet, struct nft *nft, const char *set);
 void podnet_redirect_dns(struct nft *nft, const char *chain, uint32_t gateway, uint16_t port);
-uint16_t podnet_find_dns_port(const struct podnet *podnet);
 /* The ways to pass packets to the hold queue, in the order in which they are tried. */
 enum queue_rule { QUEUE_RULE_NATIVE, QUEUE_RULE_XTABLES, QUEUE_RULE_NONE };
 /* Replaces the table with one that has no frontends. */

@@ -142,11 +142,6 @@ void fake_https_turn(struct rig *rig)
     }
 }
 
-void fake_https_send(struct rig *rig, const char *raw)
-{
-    buf_append_text(&rig->https.streams->output, raw);
-}
-
 void fake_https_fini(struct rig *rig)
 {
     for (struct fake_stream *stream; (stream = rig->https.streams) != NULL; mem_free(stream)) {

@@ -36,7 +36,5 @@ struct rig;
 extern const struct api_host_https fake_https_host;
 void fake_https_turn(struct rig *rig);
 void fake_https_fini(struct rig *rig);
-/* Sends more bytes on the newest connection, such as an event of a watch. */
-void fake_https_send(struct rig *rig, const char *raw);
 
 #endif

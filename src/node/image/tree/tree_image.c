@@ -160,12 +160,3 @@ bool image_has_tree(const struct image *image)
     }
     return false;
 }
-
-/* A tar starts with the name of its first member. */
-bool image_blob_is_tree(struct image_store *store, const char *digest)
-{
-    char name[sizeof(IMAGE_TREE_DIRECTORY)] = "";
-    fd_auto_t fd = -1;
-    return image_store_blob(store, digest, &fd) != IMAGE_BLOB_NONE &&
-           fd_read_full(fd, name, sizeof(name) - 1) > 0 && string_equal(name, IMAGE_TREE_DIRECTORY);
-}

@@ -10,7 +10,6 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "network/dns_port.h"
 #include "os/clock.h"
 #include "src/node/network/nft.h"
 #include "src/node/network/podnet_internal.h"
@@ -411,32 +410,4 @@ void podnet_unpublish(struct podnet *podnet, uint32_t ip)
     (void)podnet_commit_elements(podnet, &nft, &ignored);
     for (size_t i = 0; i < udp_ports_count; i++)
         podnet_forget_flows(podnet, udp_ports[i]);
-}
-
-/* Both ports count as held while the gateway does not exist. */
-uint16_t podnet_find_dns_port(const struct podnet *podnet)
-{
-    const uint32_t gateway = podnet_gateway_ip(podnet);
-    return try_bind(gateway, IPPROTO_TCP, PODNET_DNS_SERVER_PORT) == 0 &&
-                   try_bind(gateway, IPPROTO_TCP, PODNET_DNS_PORT) != 0
-               ? PODNET_DNS_PORT
-               : PODNET_DNS_SERVER_PORT;
-}
-
-uint16_t podnet_dns_port(const struct podnet *podnet)
-{
-    return podnet->dns_port;
-}
-
-bool podnet_follow_dns_port(struct podnet *podnet)
-{
-    const uint16_t port = podnet_find_dns_port(podnet);
-    if (port == podnet->dns_port)
-        return false;
-    pthread_mutex_lock(&podnet->lock);
-    podnet->dns_port = port;
-    if (podnet->synced) /* After a failure, the agent's self-test reports that DNS is down. */
-        (void)podnet_write_rules(podnet, &ERROR_INIT);
-    pthread_mutex_unlock(&podnet->lock);
-    return true;
 }

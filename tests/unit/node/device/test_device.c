@@ -490,10 +490,6 @@ START_TEST(cdi_edits_are_read)
 }
 END_TEST
 
-#define WITH_HOOK(kind)                                                                            \
-    "kind: " kind "\ndevices: [{name: a}]\n"                                                       \
-    "containerEdits: {hooks: [{hookName: createRuntime, path: /usr/bin/hook}]}\n"
-
 #define BAD_EDITS(edits) "kind: example.com/x\ndevices: [{name: a}]\ncontainerEdits: {" edits "}\n"
 
 static const char *const bad_files[] = {

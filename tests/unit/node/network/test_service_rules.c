@@ -814,24 +814,6 @@ START_TEST(port_53_is_shared_with_the_pod_dns_server)
 }
 END_TEST
 
-START_TEST(queries_follow_the_dns_server)
-{
-    struct fixture fixture;
-    struct address gateway, peer;
-    set_up(&fixture, SOCK_STREAM);
-    podnet_gateway(fixture.network, &gateway);
-    const uint16_t ports[] = {53, PODNET_DNS_SERVER_PORT}; /* An old shim, then a new one. */
-    for (size_t i = 0; i < 2; i++) {
-        const int server = netns_listen(fixture.node, &gateway, SOCK_STREAM, ports[i]);
-        netns_enter(fixture.node);
-        ck_assert(podnet_follow_dns_port(fixture.network));
-        ck_assert_int_eq(netns_connect(fixture.client, &gateway, 53), 0);
-        netns_accept(server, &peer);
-    }
-    tear_down(&fixture);
-}
-END_TEST
-
 START_TEST(loopback_reaches_any_backend_without_route_localnet)
 {
     const struct address loopback = address_of(INADDR_LOOPBACK);
@@ -1105,7 +1087,6 @@ int main(void)
     tcase_add_test(tcase, a_restriction_ends_the_udp_flows_of_other_clients);
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
-    tcase_add_test(tcase, queries_follow_the_dns_server);
     tcase_add_loop_test(tcase, loopback_reaches_any_backend_without_route_localnet, 0, 3);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
     tcase_add_test(tcase, the_dns_server_is_closed_to_other_hosts);

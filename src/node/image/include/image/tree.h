@@ -62,7 +62,5 @@ void image_tree_list_partial(struct image_store *store, uint64_t before_wall_s,
                              struct image_strings *names);
 
 bool image_has_tree(const struct image *image);
-/* Returns true if the blob is a tree that an earlier version has stored as a tar archive. */
-bool image_blob_is_tree(struct image_store *store, const char *digest);
 
 #endif
