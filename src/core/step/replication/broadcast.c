@@ -63,10 +63,16 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
     }
 }
 
+struct large_update {
+    const struct core *core;
+    size_t size_bytes;
+};
+
 /* A node that is catching up fetches large records once, instead of getting them from all sides. */
 static bool takes_large_records(void *context, const struct member_view *view)
 {
-    return !peer_lacks_state(context, view->node);
+    const struct large_update *update = context;
+    return !digests_should_spare(update->core, view->node, update->size_bytes);
 }
 
 void broadcast_flush(struct core *core)
@@ -80,8 +86,9 @@ void broadcast_flush(struct core *core)
         flush_to(core, &targets[i], members_count);
     buf_auto_t large = BUF_INIT;
     while (gossip_take_large(core->gossip, &large)) {
+        struct large_update update = {core, large.size_bytes};
         targets_count =
-            member_pick(core->members, GOSSIP_FANOUT, 0, takes_large_records, core, targets);
+            member_pick(core->members, GOSSIP_FANOUT, 0, takes_large_records, &update, targets);
         for (size_t i = 0; i < targets_count; i++) {
             struct address address = swim_address_of(&targets[i].record->address);
             effects_stream(core->effects, targets[i].node, &address,

@@ -1,10 +1,13 @@
-/* Records when each peer's digest last matched this node's, to show users how far behind this node
- * is. No decision depends on it. */
+/* Records when each peer's digest last matched this node's. */
 #include <string.h>
 
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
+
+/* How long a node on a slow link may need to report that it lacks the state. There has to be a limit, because digests may never match under constant writes. */
+#define UNREPORTED_MS 30000
 
 /* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
 struct digest_seen {
@@ -62,4 +65,17 @@ void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_b
     bool known = is_at(core, place, node);
     *ret_equal_boot_ms = known ? core->digests[place].equal_boot_ms : 0;
     *ret_differs_boot_ms = known ? core->digests[place].differs_boot_ms : 0;
+}
+
+bool digests_should_spare(const struct core *core, uint64_t node, size_t size_bytes)
+{
+    struct member_view view;
+    boot_ms_t equal_boot_ms, differs_boot_ms;
+    if (peer_lacks_state(core, node))
+        return true;
+    if (size_bytes <= STORE_RESPONSE_BYTES_MAX || !member_find(core->members, node, &view))
+        return false;
+    /* A peer that has just returned does not know yet what it has missed, and the exchange that would show it queues behind whatever is sent now. */
+    digests_seen(core, node, &equal_boot_ms, &differs_boot_ms);
+    return equal_boot_ms < view.since_boot_ms && core->now.boot_ms < view.since_boot_ms + UNREPORTED_MS;
 }

@@ -12,6 +12,7 @@
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
 
@@ -341,7 +342,7 @@ static void send_queries(struct core *core, struct ack *ack)
             (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT))
             continue;
         const bool is_on_its_way = !small && ack->passes_count % PASSES_PER_RECORD != 0 &&
-                                   peer_lacks_state(core, view.node);
+                                   digests_should_spare(core, view.node, query.size_bytes);
         const size_t skipped_bytes = is_on_its_way ? ack->record_bytes : 0;
         datagram_outbox_add(
             core, view.node,

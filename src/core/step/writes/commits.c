@@ -14,6 +14,7 @@
 #include "base/utf8.h"
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/writes.h"
 
 /* Limits of the waiting writes. Further ones are rejected before anything is written. */
@@ -247,7 +248,7 @@ static void transmit(struct core *core, struct commit *commit)
         wire_put_commit(&payload, &message);
         const struct bytes bytes = {payload.data, payload.size_bytes};
         follows_pages |=
-            bytes.size_bytes > DATAGRAM_BYTES_MAX && peer_lacks_state(core, message.target);
+            bytes.size_bytes > DATAGRAM_BYTES_MAX && digests_should_spare(core, message.target, bytes.size_bytes);
         for (size_t k =
                  coordinator_next_hops(core, message.target, commit->sends_count, bytes, hops);
              k > 0; k--)

@@ -130,6 +130,40 @@ START_TEST(a_new_node_is_spared_the_backlog_of_gossip)
 }
 END_TEST
 
+/* Returns how many copies of a large record the nodes gossip. */
+static uint64_t count_copies(void)
+{
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].stream_bytes = 0;
+    const size_t record_bytes = update(1, 100000, EVENT_STREAM);
+    cluster_run(&c, 30);
+    return (c.peers[0].stream_bytes + c.peers[1].stream_bytes + c.peers[2].stream_bytes) / record_bytes;
+}
+
+static void isolate_peer_2(bool is_isolated)
+{
+    cluster_cut(&c, 2, 0, is_isolated);
+    cluster_cut(&c, 2, 1, is_isolated);
+}
+
+START_TEST(a_node_that_returns_is_spared_large_records_until_it_has_caught_up)
+{
+    struct core_member member;
+    cluster_start(&c, 1);
+    cluster_start(&c, 2);
+    cluster_run(&c, 15000);
+    isolate_peer_2(true);
+    (void)update(3, 100000, EVENT_STREAM);
+    cluster_run(&c, 20000);
+    isolate_peer_2(false);
+    while (core_member(c.peers[0].core, c.peers[2].node, &member) && member.status != CORE_MEMBER_ALIVE)
+        cluster_run(&c, 1);
+    ck_assert_uint_le(count_copies(), 2);
+    cluster_run(&c, 20000);
+    ck_assert_uint_gt(count_copies(), 2);
+}
+END_TEST
+
 /* Counts the polls of peer 2 in two seconds, during which it gets no response. */
 static size_t count_polls(uint64_t step_ms)
 {
@@ -172,6 +206,7 @@ int main(void)
     tcase_add_test(tcase, a_part_of_the_state_completes_no_join_while_a_node_has_more);
     tcase_add_test(tcase, a_join_ends_although_every_transfer_is_long);
     tcase_add_test(tcase, a_new_node_is_spared_the_backlog_of_gossip);
+    tcase_add_test(tcase, a_node_that_returns_is_spared_large_records_until_it_has_caught_up);
     tcase_add_test(tcase, only_a_busy_node_polls_less_often);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
