@@ -246,6 +246,14 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
     suspect_enter(table, inquiry, MEMBER_CHANGE_PROBE_FAILED, output);
 }
 
+/* Returns true if the target has sent a packet during this probe, and an ack since the pings of the
+ * last one. Four more pings would not change the verdict, and only lengthen its queue. */
+static bool is_only_slow(struct member_table *table, const struct inquiry *inquiry)
+{
+    const struct peer *peer = roster_at(&table->roster, inquiry->slot)->peer;
+    return inquiry->heard && peer->unanswered_count <= inquiry->pings_count;
+}
+
 void probe_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     switch ((enum probe_step)inquiry->step) {
@@ -260,8 +268,10 @@ void probe_step(struct member_table *table, struct inquiry *inquiry, struct memb
         inquiry_due(table, inquiry, inquiry->started_ms + indirect_ms(inquiry));
         return;
     case PROBE_INDIRECT:
-        send_ping_requests(table, inquiry, output);
-        send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
+        if (!is_only_slow(table, inquiry)) {
+            send_ping_requests(table, inquiry, output);
+            send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
+        }
         inquiry->step = PROBE_VERDICT;
         inquiry_due(table, inquiry, inquiry->started_ms + verdict_ms(inquiry));
         return;

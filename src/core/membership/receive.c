@@ -181,7 +181,9 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
-    entry_peer(entry)->unanswered_count = 0; /* A late ack also shows that it receives. */
+    /* A late ack counts too, or a slow member would be everyone's next target. */
+    entry_peer(entry)->unanswered_count = 0;
+    entry->peer->responded_boot_ms = table->now_boot_ms;
     if (!is_our_ping(inquiry, ack->seq))
         return;
     bool probed = inquiry->kind == INQUIRY_PROBE;

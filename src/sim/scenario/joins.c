@@ -15,7 +15,7 @@
 #define POLL_MS       10
 #define JOIN_MS_MAX   300000
 #define WRITES_COUNT  10
-/* The probes of its peers are enough to saturate a slower node, so such an overload has to end. */
+/* Polls of the voters can saturate a slower node, so such an overload has to end. */
 #define SUSTAINED_STEP_US_MAX 15000
 #define OVERLOAD_MS           30000
 /* A concurrent write can arrive as a proposal, with a query for its confirmation, and in a page. */

@@ -6,7 +6,8 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 
-/* How long a node on a slow link may need to report that it lacks the state. There has to be a limit, because digests may never match under constant writes. */
+/* How long a node on a slow link may need to report that it lacks the state. There has to be a
+ * limit, because digests may never match under constant writes. */
 #define UNREPORTED_MS 30000
 
 /* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
@@ -75,7 +76,9 @@ bool digests_should_spare(const struct core *core, uint64_t node, size_t size_by
         return true;
     if (size_bytes <= STORE_RESPONSE_BYTES_MAX || !member_find(core->members, node, &view))
         return false;
-    /* A peer that has just returned does not know yet what it has missed, and the exchange that would show it queues behind whatever is sent now. */
+    /* A peer that has just returned does not know yet what it has missed, and the exchange that
+     * would show it queues behind whatever is sent now. */
     digests_seen(core, node, &equal_boot_ms, &differs_boot_ms);
-    return equal_boot_ms < view.since_boot_ms && core->now.boot_ms < view.since_boot_ms + UNREPORTED_MS;
+    return equal_boot_ms < view.since_boot_ms &&
+           core->now.boot_ms < view.since_boot_ms + UNREPORTED_MS;
 }

@@ -73,7 +73,8 @@ boot_ms_t archive_deadline(const struct core *core);
  * member. */
 void digests_note(struct core *core, uint64_t node, bool equal);
 void digests_forget(struct core *core, uint64_t node);
-/* Returns true if the peer may need its link for a transfer, and should get no redundant copy of a stream message of this size (proto/state.md 6.10). */
+/* Returns true if the peer may need its link for a transfer, and should get no redundant copy of a
+ * stream message of this size (proto/state.md 6.10). */
 bool digests_should_spare(const struct core *core, uint64_t node, size_t size_bytes);
 void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_boot_ms,
                   boot_ms_t *ret_differs_boot_ms);

@@ -247,8 +247,8 @@ static void transmit(struct core *core, struct commit *commit)
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
         const struct bytes bytes = {payload.data, payload.size_bytes};
-        follows_pages |=
-            bytes.size_bytes > DATAGRAM_BYTES_MAX && digests_should_spare(core, message.target, bytes.size_bytes);
+        follows_pages |= bytes.size_bytes > DATAGRAM_BYTES_MAX &&
+                         digests_should_spare(core, message.target, bytes.size_bytes);
         for (size_t k =
                  coordinator_next_hops(core, message.target, commit->sends_count, bytes, hops);
              k > 0; k--)

@@ -234,6 +234,27 @@ START_TEST(test_packets_do_not_keep_a_member_alive_that_never_responds)
 }
 END_TEST
 
+/* The member keeps sending, but reads its packets only every 1.5 s. */
+START_TEST(test_a_slow_member_is_not_flooded_with_pings)
+{
+    struct cluster *cluster = cluster_of_joined(5, 7);
+    size_t packets_count = 0;
+    for (int round = 0; round < 40; round++) {
+        cluster_stop(cluster, 4);
+        for (int ms = 0; ms < 1500; ms += 100) {
+            for (size_t i = 0; i < 4; i++)
+                cluster_inject(cluster, 4, i, &(struct wire_message){.type = WIRE_MESSAGE_NACK});
+            cluster_run(cluster, 100);
+        }
+        packets_count += cluster->hosts[4].inbox_count;
+        cluster_resume(cluster, 4);
+    }
+    assert_nobody_evicted(cluster);
+    ck_assert_uint_le(packets_count, 60 * 5); /* Five per second. */
+    cluster_free(cluster);
+}
+END_TEST
+
 /* Fails if a change of status restarts the time after which refutations are forgotten. */
 START_TEST(test_old_refutations_do_not_delay_detection_after_a_reboot)
 {
@@ -581,6 +602,7 @@ int main(void)
     tcase_add_test(tcase, test_link_between_two_members_is_down);
     tcase_add_test(tcase, test_a_member_that_cannot_receive_is_detected_and_does_not_flap);
     tcase_add_loop_test(tcase, test_packets_do_not_keep_a_member_alive_that_never_responds, 0, 2);
+    tcase_add_test(tcase, test_a_slow_member_is_not_flooded_with_pings);
     tcase_add_test(tcase, test_old_refutations_do_not_delay_detection_after_a_reboot);
     tcase_add_test(tcase, test_tcp_works_but_udp_does_not);
     tcase_add_test(tcase, test_half_isolated_accuser_evicts_no_member);

@@ -137,7 +137,8 @@ static uint64_t count_copies(void)
         c.peers[i].stream_bytes = 0;
     const size_t record_bytes = update(1, 100000, EVENT_STREAM);
     cluster_run(&c, 30);
-    return (c.peers[0].stream_bytes + c.peers[1].stream_bytes + c.peers[2].stream_bytes) / record_bytes;
+    return (c.peers[0].stream_bytes + c.peers[1].stream_bytes + c.peers[2].stream_bytes) /
+           record_bytes;
 }
 
 static void isolate_peer_2(bool is_isolated)
@@ -156,7 +157,8 @@ START_TEST(a_node_that_returns_is_spared_large_records_until_it_has_caught_up)
     (void)update(3, 100000, EVENT_STREAM);
     cluster_run(&c, 20000);
     isolate_peer_2(false);
-    while (core_member(c.peers[0].core, c.peers[2].node, &member) && member.status != CORE_MEMBER_ALIVE)
+    while (core_member(c.peers[0].core, c.peers[2].node, &member) &&
+           member.status != CORE_MEMBER_ALIVE)
         cluster_run(&c, 1);
     ck_assert_uint_le(count_copies(), 2);
     cluster_run(&c, 20000);
