@@ -59,6 +59,7 @@ struct transfer_pace {
     uint64_t slack_ms;           /* Extends the timeout after slow pages. */
     /* The disk sequence numbers of the last two pages, and that of the previous step. */
     uint64_t older_sequence, newer_sequence, settled_sequence;
+    uint64_t settled_learned; /* `records_learned` after the previous step. */
     uint32_t full_pages_count;
     bool is_behind;
     bool is_unfinished; /* The last one failed, and this node has not caught up since. */

@@ -50,6 +50,14 @@ static void note_page(struct core *core, bool is_full)
     transfer->newer_sequence = core->persist_sequence;
 }
 
+/* The store cannot tell the records of a page from those that were gossiped while it waited. Under
+ * constant writes, it would list all its records to a source that is itself catching up. */
+static bool is_source_behind(const struct core *core, const struct wire_digest *page_end)
+{
+    return page_end->busy && !page_end->more &&
+           core->records_learned == core->transfer.settled_learned;
+}
+
 static void run_exchange(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_message *message)
 {
@@ -67,8 +75,11 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
         begin_transfer(core, node);
     if (before == STORE_TRANSFER_WAITING)
         note_page(core, message->as.digest.more);
-    core->transfer.was_completed |= after == STORE_TRANSFER_NONE;
-    if (after == STORE_TRANSFER_NONE)
+    const bool is_over =
+        after == STORE_TRANSFER_NONE ||
+        (before == STORE_TRANSFER_WAITING && is_source_behind(core, &message->as.digest));
+    core->transfer.was_completed |= is_over;
+    if (is_over)
         end_transfer(core, false);
     else if (before == STORE_TRANSFER_WAITING && core->lacks_state &&
              !peer_lacks_state(core, core->node))
@@ -170,6 +181,7 @@ void transfers_settle(struct core *core)
     if (transfer->source != 0)
         continue_transfer(core);
     transfer->settled_sequence = core->persist_sequence;
+    transfer->settled_learned = core->records_learned;
     transfer->is_unfinished = transfer->is_unfinished && has_possible_source(core);
     const bool lacks_state = transfer->is_behind || transfer->is_unfinished ||
                              core->bootstrap.pending ||

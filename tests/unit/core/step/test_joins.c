@@ -166,6 +166,38 @@ START_TEST(a_node_that_returns_is_spared_large_records_until_it_has_caught_up)
 }
 END_TEST
 
+START_TEST(writes_do_not_prolong_a_transfer_from_a_node_that_is_behind)
+{
+    cluster_start(&c, 2);
+    cluster_run(&c, 15000);
+    isolate_peer_2(true);
+    const size_t state_bytes = update(8000, 1, EVENT_STREAM);
+    cluster_run(&c, 20000);
+    isolate_peer_2(false);
+    c.peers[2].disk_stuck = true; /* Its own transfer stops after two pages. */
+    for (c.peers[0].stream_bytes = 0; c.peers[0].stream_bytes < 5000;)
+        cluster_run(&c, 1);
+    cluster_run(&c, 100);
+    uint64_t buckets[64] = {0};
+    buf_auto_t digest = BUF_INIT;
+    wire_put_digest(
+        &digest,
+        &(struct wire_digest){
+            .root = 1, .buckets = buckets, .buckets_count = 64, .reply = true, .more = true});
+    c.peers[0].stream_bytes = 0;
+    cluster_step(&c, 0,
+                 &(struct event){.kind = EVENT_STREAM,
+                                 .node = c.peers[2].node,
+                                 .payload = bytes_of_buf(&digest)});
+    for (int ms = 0; ms < 100; ms++) {
+        (void)update(1, 1, EVENT_DATAGRAM);
+        cluster_run(&c, 1);
+    }
+    ck_assert_uint_gt(c.peers[0].stream_bytes, 0);
+    ck_assert_uint_lt(c.peers[0].stream_bytes, state_bytes / 10);
+}
+END_TEST
+
 /* Counts the polls of peer 2 in two seconds, during which it gets no response. */
 static size_t count_polls(uint64_t step_ms)
 {
@@ -209,6 +241,7 @@ int main(void)
     tcase_add_test(tcase, a_join_ends_although_every_transfer_is_long);
     tcase_add_test(tcase, a_new_node_is_spared_the_backlog_of_gossip);
     tcase_add_test(tcase, a_node_that_returns_is_spared_large_records_until_it_has_caught_up);
+    tcase_add_test(tcase, writes_do_not_prolong_a_transfer_from_a_node_that_is_behind);
     tcase_add_test(tcase, only_a_busy_node_polls_less_often);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
