@@ -5,8 +5,8 @@
 
 #include "src/api/resource/resource.h"
 
-/* Beyond this size, about 1,000 pods, texts are compressed. Objects of one kind are much alike. */
-#define REMAINDER_PLAIN_BYTES_MAX ((size_t)4 << 20)
+/* Beyond this size, about 300 pods, texts are compressed. Objects of one kind are much alike. */
+#define REMAINDER_PLAIN_BYTES_MAX ((size_t)1 << 20)
 /* A longer list is truncated. */
 #define REMAINDER_BYTES_MAX ((size_t)32 << 20)
 /* Above either limit, the remainders that were used least recently are dropped. */

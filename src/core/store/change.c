@@ -4,8 +4,8 @@
 #include "src/core/store/store_internal.h"
 #include "store/store.h"
 
-/* Enough for some 3,000 typical workloads. */
-#define MEMOS_BYTES_MAX ((size_t)16 << 20)
+/* Enough for some 1,500 typical workloads. */
+#define MEMOS_BYTES_MAX ((size_t)8 << 20)
 
 static void free_versions(struct store *store, struct version **list)
 {

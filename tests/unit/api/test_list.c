@@ -262,7 +262,7 @@ END_TEST
 START_TEST(a_long_remainder_is_compressed)
 {
 #define JOBS "/apis/batch/v1/namespaces/default/jobs"
-    enum { VALUE_BYTES = 200000, COUNT = 2 * REMAINDER_PLAIN_BYTES_MAX / VALUE_BYTES };
+    enum { VALUE_BYTES = 200000, COUNT = 5 * REMAINDER_PLAIN_BYTES_MAX / VALUE_BYTES };
     char url[512] = JOBS "?limit=7";
     json_auto_t *paged = json_array();
     for (int i = 0; i < COUNT; i++) {
