@@ -81,13 +81,14 @@ static void note_pods(const struct reconcile_context *ctx, struct control_worklo
 enum grant { GRANT_NONE, GRANT_GATED, GRANT_FULL };
 
 static enum grant grant_of(const struct reconcile_context *ctx, struct control_workload *workload,
-                           uint32_t ordinal, uint64_t template_hash)
+                           const struct slot_assignments *slot, uint32_t ordinal,
+                           uint64_t template_hash)
 {
     struct admission_record record;
     if (!admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal, template_hash,
                               &record))
         return GRANT_NONE;
-    if (record.has_pod)
+    if (record.has_pod && (!workload->controller->has_stable_names || slot->count == 0))
         gates_reconcile(ctx, workload, ordinal, &record);
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }
@@ -103,7 +104,7 @@ static bool restrict_target(const struct reconcile_context *ctx, struct control_
     if (!slot_lacks_pod(slot, action->target) || (action->waits && slot->running == 0) ||
         (workload->controller->runs_to_completion && slot->count > 0))
         return false;
-    const enum grant grant = grant_of(ctx, workload, need->ordinal, action->target);
+    const enum grant grant = grant_of(ctx, workload, slot, need->ordinal, action->target);
     action->awaits_record = grant != GRANT_FULL;
     if (grant != GRANT_NONE)
         return false;
@@ -112,7 +113,7 @@ static bool restrict_target(const struct reconcile_context *ctx, struct control_
         base.template_hash == action->target || !version_is_stored(ctx->view, workload, base))
         return true;
     /* The slot runs its base if only that is admitted. That may fit on no node, however. */
-    const enum grant fallback = grant_of(ctx, workload, need->ordinal, base.template_hash);
+    const enum grant fallback = grant_of(ctx, workload, slot, need->ordinal, base.template_hash);
     need->has_fallback = fallback != GRANT_NONE;
     if (need->has_fallback) {
         action->target = base.template_hash;
@@ -128,7 +129,7 @@ static bool restrict_base(const struct reconcile_context *ctx, struct control_wo
 {
     if (!action->restores || action->waits || !slot_lacks_pod(slot, action->base))
         return false;
-    const enum grant grant = grant_of(ctx, workload, ordinal, action->base);
+    const enum grant grant = grant_of(ctx, workload, slot, ordinal, action->base);
     action->restores = grant == GRANT_FULL;
     return grant == GRANT_NONE;
 }

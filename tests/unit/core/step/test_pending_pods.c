@@ -19,8 +19,8 @@
 #define SPEC(fields)                                                                               \
     "'spec':{" fields "'containers':[{'name':'c','image':'i',"                                     \
     "'resources':{'requests':{'cpu':'600m'}}}]}"
-#define REPLICASET(fields)                                                                         \
-    "{'apiVersion':'apps/v1','kind':'ReplicaSet','metadata':{'name':'w'},'spec':{'selector':"      \
+#define WORKLOAD(kind, fields)                                                                     \
+    "{'apiVersion':'apps/v1','kind':'" kind "','metadata':{'name':'w'},'spec':{'selector':"        \
     "{'matchLabels':{'app':'w'}},'template':{'metadata':{'labels':{'app':'w'}}," SPEC(             \
         fields) "}}}"
 
@@ -171,7 +171,7 @@ START_TEST(a_pod_that_ends_before_it_is_bound_does_not_run_again)
     struct model_mirror mirror;
     put(BLOCKER, "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'blocker','namespace':"
                  "'other'}," SPEC("") "}");
-    put("replicasets.apps/default/w", REPLICASET(""));
+    put("replicasets.apps/default/w", WORKLOAD("ReplicaSet", ""));
     memcpy(uid, stored_pod().uid, sizeof(uid));
     cluster_write(&c, 0, CORE_DELETE, BLOCKER, "", CORE_ACK_LOCAL, 0);
     for (int i = 0; i < 3000 && !runs(uid); i++)
@@ -188,7 +188,7 @@ START_TEST(a_pod_that_had_gates_does_not_run_again)
 {
     struct model_mirror mirror;
     buf_auto_t body = BUF_INIT;
-    put("replicasets.apps/default/w", REPLICASET("'schedulingGates':[{'name':'g'}],"));
+    put("replicasets.apps/default/w", WORKLOAD("ReplicaSet", "'schedulingGates':[{'name':'g'}],"));
     const struct store_object pod = stored_pod();
     MEM_AUTO char *key = mem_strdup(pod.key);
     json_auto_t *json = model_stored_parse(pod.body.data, pod.body.size_bytes);
@@ -201,6 +201,23 @@ START_TEST(a_pod_that_had_gates_does_not_run_again)
 }
 END_TEST
 
+/* The old pod's node would delete an object of that name, and then wait for another admission. */
+START_TEST(a_gated_pod_waits_for_its_name)
+{
+    put("statefulsets.apps/default/w", WORKLOAD("StatefulSet", ""));
+    run(15000);
+    ck_assert_uint_eq(c.peers[0].pods_count, 1);
+    c.pods_linger = true;
+    put("statefulsets.apps/default/w",
+        WORKLOAD("StatefulSet", "'schedulingGates':[{'name':'g'}],"));
+    ck_assert(c.peers[0].pods[0].stopped);
+    ck_assert(!cluster_has(&c, 0, "pods/default/w-0"));
+    c.pods_linger = false;
+    run(2000);
+    ck_assert(cluster_has(&c, 0, "pods/default/w-0"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pending pods");
@@ -209,6 +226,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, a_pod_that_ends_before_it_is_bound_does_not_run_again);
     tcase_add_test(tcase, a_pod_that_had_gates_does_not_run_again);
+    tcase_add_test(tcase, a_gated_pod_waits_for_its_name);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
