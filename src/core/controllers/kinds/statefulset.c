@@ -5,11 +5,12 @@
  * - Scaling: a pod starts when all earlier pods serve. The highest surplus pod stops first, once
  *   all wanted pods serve. If it does not serve itself, it also waits for the other surplus pods.
  * - Rollout: from the last slot down to spec.updateStrategy.rollingUpdate.partition, with at most
- *   maxUnavailable (default 1) pods missing.
+ *   maxUnavailable (default 1) pods missing. An ordered set scales down first.
  *
  * A pod that is not serving is replaced however many are missing, so that a new template repairs a
  * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
 #include "src/core/controllers/kinds/controller.h"
+#include "src/core/controllers/state/assignment_order.h"
 
 /* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000
@@ -43,11 +44,12 @@ static bool fill(const struct workload_view *workload, struct slot_action *actio
     return all_serve;
 }
 
-static void scale_down(const struct workload_view *workload, bool all_serve,
+/* Returns true if a surplus pod is terminating, or is about to. */
+static bool scale_down(const struct workload_view *workload, bool all_serve,
                        struct slot_action *actions)
 {
     bool in_order = workload->spec->in_order;
-    bool may_stop = all_serve || !in_order;
+    bool may_stop = all_serve || !in_order, is_stopping = false;
     uint32_t first_unhealthy = 0;
     while (first_unhealthy < workload->slots_count &&
            (workload->slots[first_unhealthy].count == 0 || workload->slots[first_unhealthy].serves))
@@ -58,8 +60,12 @@ static void scale_down(const struct workload_view *workload, bool all_serve,
         bool waits = in_order && !workload->slots[i - 1].serves && first_unhealthy != i - 1;
         if (may_stop && !waits)
             actions[i - 1].stop = "the workload was scaled down";
+        const struct pod_info *pod = workload->slots[i - 1].kept;
+        is_stopping |=
+            pod == NULL || (may_stop && !waits && !pod->awaited && !pod_info_is_finished(pod));
         may_stop = may_stop && !in_order;
     }
+    return is_stopping;
 }
 
 /* ---- Rollout */
@@ -73,6 +79,7 @@ struct rollout {
     uint32_t stopping;
     uint32_t renewed;
     uint32_t outdated; /* All replicas seen so far that have yet to be updated. */
+    bool awaits_scale_down;
 };
 
 /* A new pod keeps its turn, unless it is stalled while too many replicas are missing. That follows
@@ -132,7 +139,8 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
     }
     bool has_turn = base == 0 || base == current;
     if (!has_turn && slot->serves)
-        has_turn = rollout->missing + rollout->stopping++ < rollout->unavailable_max;
+        has_turn = !rollout->awaits_scale_down &&
+                   rollout->missing + rollout->stopping++ < rollout->unavailable_max;
     else if (!has_turn && may_renew(workload, slot, rollout, action->waits))
         has_turn = rollout->starting + rollout->renewed++ < rollout->unavailable_max;
     rollout->outdated += base != current && base != 0;
@@ -144,7 +152,8 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     struct rollout rollout = rollout_of(workload);
-    scale_down(workload, fill(workload, actions), actions);
+    rollout.awaits_scale_down =
+        scale_down(workload, fill(workload, actions), actions) && workload->spec->in_order;
     for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--)
         if (wants(workload->spec, i - 1) && !keeps_turn(&rollout, &workload->slots[i - 1]))
             advance(workload, i - 1, &rollout, &actions[i - 1]);

@@ -129,6 +129,20 @@ START_TEST(an_update_proceeds_in_reverse_order)
 }
 END_TEST
 
+START_TEST(an_update_waits_for_a_scale_down)
+{
+    world.grace_ms = 100;
+    world_apply_statefulset(&world, 0, 1, 4, "");
+    await(0xf, 5000);
+    world_apply_statefulset(&world, 1, 2, 2, "");
+    for (; members().there > 3 && world.now_ms < 9000; world_run(&world, 1))
+        ck_assert_uint_eq(members().ready & 3, 3);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(members().there, 3);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 2);
+}
+END_TEST
+
 static const struct {
     const char *members;
     uint32_t updated, ready_min;
@@ -272,6 +286,7 @@ int main(void)
     tcase_add_test(tcase, ordinals_honor_the_configured_start);
     tcase_add_loop_test(tcase, scaling_down_waits_for_earlier_pods, 0, 8);
     tcase_add_test(tcase, an_update_proceeds_in_reverse_order);
+    tcase_add_test(tcase, an_update_waits_for_a_scale_down);
     tcase_add_loop_test(tcase, an_update_honors_its_strategy, 0, 3);
     tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
     tcase_add_test(tcase, an_old_version_pod_keeps_its_lease_when_the_agent_restarts);
