@@ -1,10 +1,13 @@
 """Explains a difference between the two sides: as a kind that the documentation lists, or as a free choice."""
-from bounds import is_crowded, is_eligible
+from collections import Counter
+
+from bounds import is_crowded, is_eligible, violations
+from manifests import PRIORITIES
 from runner import RUNNING, Pod, pods_of
 
 FREE_CHOICE = 'free choice'
 KINDS = {}  # The rules, by their names in docs/reference/workload-differences.md.
-MAY_LEAVE_FEWER = ('quota-at-write', 'at-most-once', FREE_CHOICE)
+MAY_LEAVE_FEWER = ('stuck-rollout', 'quota-at-write', 'at-most-once', FREE_CHOICE)
 REJECTIONS = {'quota-at-write', 'surge-with-host-port'}  # The objects differ from then on, so the comparison ends.
 IN_PROGRESS = ('ReplicaSetUpdated', 'NewReplicaSetCreated', 'FoundNewReplicaSet', 'DeploymentResumed')
 
@@ -40,6 +43,10 @@ class Case:
         return self.field == 'started' or (self.pods_differ and self.field != 'desired')
 
 
+def count_ready(pods):
+    return sum(pod.state == 'ready' for pod in pods)
+
+
 def kind(rule):
     KINDS[rule.__name__.replace('_', '-')] = rule
 
@@ -50,7 +57,8 @@ def computed_status(case):
     if case.field == 'Progressing' and case.item:
         was_resumed = case.item.spec.get('paused') is False and all(pod.v == case.item.template['v'] for pod in case.ours)
         return theirs.endswith(IN_PROGRESS) and (ours.endswith(IN_PROGRESS) or (was_resumed and ours == 'True NewReplicaSetAvailable'))
-    if case.kind == 'ds' and case.did('taint') and case.pods_differ:
+    if case.kind == 'ds' and case.pods_differ and \
+            (case.did('taint') or (case.did('lose') and len(case.ours) >= case.values('desiredNumberScheduled')[1])):
         return len(case.ours) == len(case.theirs) - 1 and [pod for pod in case.theirs if pod.node] == [pod for pod in case.ours if pod.node]
     if case.kind == 'ds' and case.item and case.field not in ('pods', 'started'):
         eligible = sum(is_eligible(model, Pod(case.name, case.item.template['v'], '', '', '', ''), node) for node in model.nodes)
@@ -89,6 +97,8 @@ def rollout_recovers(case):
 def working_template(case):
     if case.kind not in ('deploy', 'sts', 'ds') or not (case.item and case.old_item and case.follows_pods()):
         return False
+    if case.item.spec.get('paused') and not any(case.before):  # Kubernetes scales its newest ReplicaSet up from zero.
+        return len(case.ours) == len(case.theirs) and {pod.v for pod in case.ours} == {case.step.stable.get(case.name)}
     if not (case.is_unfinished(case.before[0], case.old_item) and case.is_unfinished(case.theirs) and case.is_unfinished(case.ours)):
         return False
     current = case.item.template['v']
@@ -138,6 +148,46 @@ def at_most_once(case):
         (case.did('lose') or (case.did('set') and len(case.before[1]) > case.item.spec.get('replicas', 1)))
 
 
+def starts_abandoned_pod(case):
+    """Kubernetes' only additional Ready pods were Pending with an old template, which Shoal has replaced."""
+    abandoned = {pod.v for pod in case.before[0] if pod.state == 'pending'} - {pod.v for pod in case.before[1]} - {case.item.template['v']}
+    return case.step.causes.get(case.name) == 'rollout-recovers' and \
+        count_ready(case.ours) >= count_ready(pod for pod in case.theirs if not (pod.new and pod.v in abandoned))
+
+
+def stops_too_many(case):
+    """Kubernetes has exceeded maxUnavailable in a scale-down. Shoal keeps its Ready pods, and the new ones have no room."""
+    step = case.step
+    has_exceeded = case.values('desired')[0] < step.kubernetes.before.get(f'{case.name}.desired', 0) and \
+        'floor' in violations(step.model, case.name, step.actions, *step.kubernetes)
+    return case.kind == 'deploy' and (has_exceeded or step.causes.get(case.name) == 'stuck-rollout') and \
+        count_ready(case.ours) >= count_ready(case.before[1]) and {pod.state for pod in case.ours if pod.v == case.item.template['v']} == {'pending'}
+
+
+def keeps_surplus_pods(case):
+    """Surplus pods that are not Ready block a StatefulSet only in Kubernetes. Shoal then updates its last replica."""
+    end = case.values('desired')[0] + case.item.spec.get('start', 0)
+    return case.kind == 'sts' and case.name in case.step.causes and len(case.ours) == case.values('desired')[0] and \
+        any(int(pod.ordinal) >= end and pod.state != 'ready' for pod in case.theirs) and \
+        [(pod.v, int(pod.ordinal)) for pod in case.ours if pod.state != 'ready'] == [(case.item.template['v'], end - 1)]
+
+
+def keeps_tainted_daemon(case):
+    """In Kubernetes, the Pending surge pod of a node keeps its old pod after a taint that the template does not tolerate."""
+    current, model = case.item.template['v'], case.step.model
+    tainted = [action.name for action in case.step.actions if action.argument == 'NoSchedule']
+    staying = [pod for pod in case.theirs if pod.node and
+               (pod.node not in tainted or pod.v == current or is_eligible(model, pod._replace(v=current), pod.node))]
+    return case.kind == 'ds' and case.item.spec.get('surge') and case.ours == staying and not case.is_unfinished(staying) and \
+        sorted(pod.state for pod in case.theirs if pod not in staying) == ['pending', 'ready']
+
+
+@kind
+def stuck_rollout(case):
+    return case.kind in ('deploy', 'sts', 'ds') and case.item and case.follows_pods() and not case.has_enough_ready() and \
+        any(rule(case) for rule in (starts_abandoned_pod, stops_too_many, keeps_surplus_pods, keeps_tainted_daemon))
+
+
 @kind
 def quota_at_write(case):
     return 'quota' in case.step.model.kinds.values() and case.step.shoal.after.get('step.refused') == '403'
@@ -149,7 +199,38 @@ def surge_with_host_port(case):
         any(item.kind == 'ds' and item.spec.get('surge') and 'port' in item.template for item in case.step.model.objects.values())
 
 
-def is_free_choice(case):
+def was_overtaken(case):
+    """kube-scheduler gave a node to a pod of lower priority while one that cannot preempt was backing off. Shoal did not."""
+    def priority(pod):
+        return case.step.model.templates.get(pod[:2], {}).get('priority')
+    theirs, ours = ([pod for pod in pods_of(side.after) if pod.new] for side in (case.step.kubernetes, case.step.shoal))
+    before, after = ({pod[:2] for pod in pods_of(outcome, None, ['pending'])} for outcome in case.step.kubernetes)
+    return any(priority(first) == 'polite' and first[:2] in before & after and other.node == first.node and
+               PRIORITIES.get(priority(other), 0) < PRIORITIES['polite'] and case.name in (first.app, other.app)
+               for first in ours for other in theirs if theirs.count(other) > ours.count(other))
+
+
+def is_race(case):
+    """Returns true if the outcome depends on which pod or node Kubernetes happened to take first."""
+    def agree(key):
+        return sorted(map(key, case.theirs)) == sorted(map(key, case.ours))
+    if not (case.item and case.pods_differ and case.follows_pods() and case.step.is_generated and is_crowded(case.step.model)):
+        return False
+    if case.item.spec.get('policy') == 'Parallel' and case.field == 'pods' and agree(lambda pod: pod[:3]) and \
+            agree(lambda pod: (pod.v, pod.state, '' if pod.new or not pod.node else pod.ordinal)):
+        return True  # Other ordinals got the room.
+    if case.kind == 'ds' and case.did('edit', 'undo') and case.field in ('pods', 'started', 'updatedNumberScheduled') and \
+            agree(lambda pod: (pod.state, pod.node)) and any(pod.state == 'pending' for pod in case.ours) and \
+            not any(pod.state == 'pending' for pod in case.before[1]) and case.item.spec.get('strategy') != 'OnDelete':
+        return True  # The rollout came to the full node sooner or later.
+    theirs, ours = (Counter(pod for pod in pods if pod.node and not pod.new) for pods in (case.theirs, case.ours))
+    if case.kind == 'deploy' and case.did('edit', 'undo') and case.has_enough_ready() and case.is_unfinished(case.theirs) and \
+            {pod[:4] for pod in theirs - ours} & {pod[:4] for pod in ours - theirs}:
+        return True  # The rollout stopped other old pods first, which freed other nodes.
+    return was_overtaken(case)
+
+
+def is_free_choice(case, causes):
     """Returns true if the outcome depends on where pods were, and the two sides had placed them differently."""
     def placed(side, app, nodes):
         return [pod[:5] for pod in pods_of(side.before, app, RUNNING) if nodes is None or pod.node in nodes]
@@ -166,6 +247,11 @@ def is_free_choice(case):
     if step.is_generated and is_crowded(step.model) and case.pods_differ and case.has_enough_ready() and \
             sorted(pod[:4] for pod in theirs) == sorted(pod[:4] for pod in ours) and sorted(theirs) != sorted(ours):
         return True  # Its neighbor's pods went to other nodes in this very step.
+    if step.is_generated and is_crowded(step.model) and case.name == 'b' and 'w' in causes and case.item and case.pods_differ and \
+            len(case.theirs) == len(case.ours):
+        theirs, ours = ([pod.v for pod in pods if pod.node == case.item.template.get('on')] for pods in (theirs, ours))
+        if theirs != ours:
+            return True  # An accepted difference of this step has left other pods on its only node.
     return differs(case.name, emptied) or (step.is_generated and (case.kind == 'ds' or is_crowded(step.model)) and differs())
 
 
@@ -180,6 +266,10 @@ def inherited(case, causes):
         return case.field == 'refused' and case.did('evict', 'drain') and step.causes.get('w')
     if case.kind == 'job':
         return (case.field == 'failed' or cause != 'job-disruptions' or case.values('Failed')[0]) and cause
+    if case.field == 'Progressing' and not cause and case.item == case.old_item and case.is_unfinished(case.ours):
+        # It still shows on which side the rollout had finished while the pods differed.
+        return case.values() == [side.before.get(f'{case.name}.Progressing') for side in (step.kubernetes, step.shoal)] and \
+            step.causes.get(f'{case.name}.Progressing')
     if case.field in ('started', 'Progressing'):
         return cause
     # Where Kubernetes has finished a rollout, so must Shoal.
@@ -191,5 +281,6 @@ def inherited(case, causes):
 def explain(step, name, field, causes):
     """Returns the reason, or None. `causes` says why the pods of other objects differ after this step."""
     case = Case(step, name, field)
-    reasons = [inherited(case, causes), *(title for title, rule in KINDS.items() if rule(case)), is_free_choice(case) and FREE_CHOICE]
+    reasons = [inherited(case, causes), *(title for title, rule in KINDS.items() if rule(case)),
+               (is_free_choice(case, causes) or is_race(case)) and FREE_CHOICE]
     return next((reason for reason in reasons if reason and (reason in MAY_LEAVE_FEWER or case.has_enough_ready())), None)

@@ -12,8 +12,8 @@ PATIENCE_SECONDS = 30  # How much longer Shoal gets if its outcome differs.
 
 Side = namedtuple('Side', 'before after')
 # `causes` says, by object, why the pods of the two sides differed before the step. A scripted sequence is written so that
-# its outcome does not depend on how pods are packed.
-Step = namedtuple('Step', 'old_model model actions kubernetes shoal causes is_generated')
+# its outcome does not depend on how pods are packed. `stable` has the template of each object's last finished rollout on Shoal.
+Step = namedtuple('Step', 'old_model model actions kubernetes shoal causes is_generated stable', defaults=[{}])
 
 
 def summarize(pods, place):
@@ -44,6 +44,8 @@ def judge(step):
             reasons.add(reason)
             if key in ('pods', 'desired', 'failed'):
                 causes[name] = reason
+            elif key == 'Progressing':
+                causes[f'{name}.{key}'] = reason
         for bound, message in bounds.violations(step.model, name, step.actions, *step.shoal).items():
             if bound not in bounds.violations(step.model, name, step.actions, *step.kubernetes):
                 faults[f'{name}.{bound}'] = message
@@ -78,7 +80,9 @@ def run_step(runner, text, expected, last):
         runner.cluster.wait(PATIENCE_SECONDS)
         step = step._replace(shoal=Side(last.shoal.after, runner.settle()))
         faults, reasons, causes = judge(step)
-    return step._replace(causes=causes), faults, reasons
+    stable = {name: item.template['v'] for name, item in step.model.objects.items()
+              if {(pod.v, pod.state) for pod in pods_of(step.shoal.after, name)} == {(item.template['v'], 'ready')}}
+    return step._replace(causes=causes, stable={**step.stable, **stable}), faults, reasons
 
 
 def replay(shoal, name, steps, outcomes):

@@ -17,7 +17,7 @@ Pod = namedtuple('Pod', 'app v ordinal state node new')
 
 
 def pods_of(outcome, app=None, states=None):
-    rows = ((key[:-5], *word.split('/')) for key, words in outcome.items() if key.endswith('.pods') for word in words.split())
+    rows = ((key[:-5], *word.split('/')) for key, words in sorted(outcome.items()) if key.endswith('.pods') for word in words.split())
     return [Pod(name, int(v), ordinal, state, *rest) for name, v, ordinal, state, *rest in rows
             if app in (None, name) and state in (states or [state])]
 

@@ -11,9 +11,10 @@ from shrink import shrink
 
 
 def faults(steps, before, theirs, ours):
-    """Judges the last step. The other arguments are the pods of w."""
+    """Judges the last step. The other arguments are the pods of w, or outcomes."""
     old_model, actions = Model().after(parse(';'.join(steps[:-1]))), parse(steps[-1])
-    sides = (Side({'w.pods': before}, {'w.pods': after}) for after in (theirs, ours))
+    before, theirs, ours = (each if isinstance(each, dict) else {'w.pods': each} for each in (before, theirs, ours))
+    sides = Side(before, theirs), Side(dict(reversed(before.items())), ours)  # The order must not matter.
     return set(judge(Step(old_model, old_model.after(actions), actions, *sides, {}, True))[0])
 
 
@@ -34,6 +35,23 @@ class JudgeTest(unittest.TestCase):
         two, one = '1//ready/n1/ 1//ready/n2/ 2//pending//', '1//ready/n1/ 2//pending// 2//pending//'
         self.assertEqual(faults(steps, two, one, two), set())
         self.assertEqual(faults(steps, two, two, one), {'w.pods'})
+
+    def test_only_kubernetes_may_ignore_a_priority(self):
+        steps = ['cordon n3', 'create w pod on=n3 size=4 priority=polite', 'create b pod on=n3 size=4 priority=low', 'uncordon n3']
+        pending = {'w.pods': '1//pending//', 'b.pods': '1//pending//'}
+        high, low = ({**pending, key: '1//ready/n3/new'} for key in pending)
+        self.assertEqual(faults(steps, pending, low, high), set())
+        self.assertIn('w.pods', faults(steps, pending, high, low))
+
+    def test_equal_placements_leave_no_choice(self):
+        before = {'w.pods': '1//ready/n1/', 'b.pods': '1//ready/n2/'}
+        self.assertIn('w.pods', faults(['create w pod size=1', 'create b pod', 'cordon n1'], before, before, {**before, 'w.pods': ''}))
+
+    def test_only_new_pods_may_have_other_ordinals(self):
+        steps = ['create w sts replicas=2 policy=Parallel on=n1 size=4', 'uncordon n1']
+        first, second = '1/0/ready/n1/{} 1/1/pending//'.format, '1/0/pending// 1/1/ready/n1/new'
+        self.assertEqual(faults(steps, '1/0/pending// 1/1/pending//', first('new'), second), set())
+        self.assertIn('w.pods', faults(steps, first(''), first(''), second))
 
     def test_the_generator_uses_every_verb(self):
         verbs = {action.verb for seed in range(60) for step in generate(seed) for action in parse(step)}
