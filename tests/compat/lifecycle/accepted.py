@@ -1,13 +1,13 @@
 """Explains a difference between the two sides: as a kind that the documentation lists, or as a free choice."""
 from collections import Counter
 
-from bounds import is_crowded, is_eligible, violations
+from bounds import is_crowded, is_eligible
 from manifests import PRIORITIES
 from runner import RUNNING, Pod, pods_of
 
 FREE_CHOICE = 'free choice'
 KINDS = {}  # The rules, by their names in docs/reference/workload-differences.md.
-MAY_LEAVE_FEWER = ('stuck-rollout', 'quota-at-write', 'at-most-once', FREE_CHOICE)
+MAY_LEAVE_FEWER = ('quota-at-write', 'at-most-once', FREE_CHOICE)
 REJECTIONS = {'quota-at-write', 'surge-with-host-port'}  # The objects differ from then on, so the comparison ends.
 IN_PROGRESS = ('ReplicaSetUpdated', 'NewReplicaSetCreated', 'FoundNewReplicaSet', 'DeploymentResumed')
 
@@ -41,10 +41,6 @@ class Case:
     def follows_pods(self):
         """Returns true if other pods explain the field. The bounds still compare each status with its own pods."""
         return self.field == 'started' or (self.pods_differ and self.field != 'desired')
-
-
-def count_ready(pods):
-    return sum(pod.state == 'ready' for pod in pods)
 
 
 def kind(rule):
@@ -146,46 +142,6 @@ def job_disruptions(case):
 def at_most_once(case):
     return case.kind == 'job' and case.item and case.item.spec.get('backoff') == 0 and \
         (case.did('lose') or (case.did('set') and len(case.before[1]) > case.item.spec.get('replicas', 1)))
-
-
-def starts_abandoned_pod(case):
-    """Kubernetes' only additional Ready pods were Pending with an old template, which Shoal has replaced."""
-    abandoned = {pod.v for pod in case.before[0] if pod.state == 'pending'} - {pod.v for pod in case.before[1]} - {case.item.template['v']}
-    return case.step.causes.get(case.name) == 'rollout-recovers' and \
-        count_ready(case.ours) >= count_ready(pod for pod in case.theirs if not (pod.new and pod.v in abandoned))
-
-
-def stops_too_many(case):
-    """Kubernetes has exceeded maxUnavailable in a scale-down. Shoal keeps its Ready pods, and the new ones have no room."""
-    step = case.step
-    has_exceeded = case.values('desired')[0] < step.kubernetes.before.get(f'{case.name}.desired', 0) and \
-        'floor' in violations(step.model, case.name, step.actions, *step.kubernetes)
-    return case.kind == 'deploy' and (has_exceeded or step.causes.get(case.name) == 'stuck-rollout') and \
-        count_ready(case.ours) >= count_ready(case.before[1]) and {pod.state for pod in case.ours if pod.v == case.item.template['v']} == {'pending'}
-
-
-def keeps_surplus_pods(case):
-    """Surplus pods that are not Ready block a StatefulSet only in Kubernetes. Shoal then updates its last replica."""
-    end = case.values('desired')[0] + case.item.spec.get('start', 0)
-    return case.kind == 'sts' and case.name in case.step.causes and len(case.ours) == case.values('desired')[0] and \
-        any(int(pod.ordinal) >= end and pod.state != 'ready' for pod in case.theirs) and \
-        [(pod.v, int(pod.ordinal)) for pod in case.ours if pod.state != 'ready'] == [(case.item.template['v'], end - 1)]
-
-
-def keeps_tainted_daemon(case):
-    """In Kubernetes, the Pending surge pod of a node keeps its old pod after a taint that the template does not tolerate."""
-    current, model = case.item.template['v'], case.step.model
-    tainted = [action.name for action in case.step.actions if action.argument == 'NoSchedule']
-    staying = [pod for pod in case.theirs if pod.node and
-               (pod.node not in tainted or pod.v == current or is_eligible(model, pod._replace(v=current), pod.node))]
-    return case.kind == 'ds' and case.item.spec.get('surge') and case.ours == staying and not case.is_unfinished(staying) and \
-        sorted(pod.state for pod in case.theirs if pod not in staying) == ['pending', 'ready']
-
-
-@kind
-def stuck_rollout(case):
-    return case.kind in ('deploy', 'sts', 'ds') and case.item and case.follows_pods() and not case.has_enough_ready() and \
-        any(rule(case) for rule in (starts_abandoned_pod, stops_too_many, keeps_surplus_pods, keeps_tainted_daemon))
 
 
 @kind
