@@ -44,11 +44,16 @@ _Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of
  * volumes. Nodes also keep the images that earlier templates name. */
 static bool needs_earlier_body(const struct store_object *version)
 {
+    static const enum {
+        NONE,
+        ALL,
+        PERMITS
+    } searched[MODEL_KINDS_COUNT] = {
+        [MODEL_KIND_JOBPROGRESS] = PERMITS, [MODEL_KIND_VOLUMEBINDING] = ALL};
     const struct model_kind_info *kind = model_key_kind(version->key);
     return kind != NULL &&
-           (kind->pod_keys != NULL || kind == model_kind_info(MODEL_KIND_VOLUMEBINDING) ||
-            (kind == model_kind_info(MODEL_KIND_JOBPROGRESS) &&
-             KUBE_OF(permit, version)->step != 0));
+           (kind->pod_keys != NULL || searched[kind->kind] == ALL ||
+            (searched[kind->kind] == PERMITS && KUBE_OF(permit, version)->step != 0));
 }
 
 static struct store *new_store(const struct core_config *config)
