@@ -26,6 +26,9 @@
  * transfers should keep their buffers. */
 #define HEAP_TRIM_BYTES ((size_t)1 << 20)
 #define HEAP_TRIM_MS    10000
+/* A trim costs little next to this much traffic, which can leave as much memory free. */
+#define HEAP_BULK_BYTES   ((size_t)16 << 20)
+#define HEAP_BULK_TRIM_MS 1000
 /* The API frees its change log and its schemas some time after the traffic has ended. */
 #define HEAP_IDLE_TRIM_MS 60000
 
@@ -235,9 +238,11 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
 static void trim_heap(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    bool is_busy = agent->stepper->passed_bytes >= HEAP_TRIM_BYTES;
-    if (now_boot_ms <
-            agent->stepper->heap_trimmed_boot_ms + (is_busy ? HEAP_TRIM_MS : HEAP_IDLE_TRIM_MS) ||
+    const size_t passed_bytes = agent->stepper->passed_bytes;
+    const uint64_t pause_ms = passed_bytes >= HEAP_BULK_BYTES   ? HEAP_BULK_TRIM_MS
+                              : passed_bytes >= HEAP_TRIM_BYTES ? HEAP_TRIM_MS
+                                                                : HEAP_IDLE_TRIM_MS;
+    if (now_boot_ms < agent->stepper->heap_trimmed_boot_ms + pause_ms ||
         iterations_is_busy(&agent->iterations))
         return;
     agent->stepper->passed_bytes = 0;
