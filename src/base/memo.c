@@ -15,7 +15,7 @@ struct memo_entry {
 static void entry_free(struct memo_pool *pool, struct memo_entry *entry)
 {
     LIST_REMOVE(entry, in_memo);
-    if (pool != NULL) {
+    if (pool != NULL && entry->size_bytes > 0) {
         ASSERT(pool->size_bytes >= entry->size_bytes);
         TAILQ_REMOVE(&pool->entries, entry, in_pool);
         pool->size_bytes -= entry->size_bytes;
@@ -46,7 +46,7 @@ const void *memo_get(struct memo *memo, const void *key)
         entry = LIST_NEXT(entry, in_memo);
     if (entry == NULL)
         return NULL;
-    if (memo->pool != NULL) {
+    if (memo->pool != NULL && entry->size_bytes > 0) {
         TAILQ_REMOVE(&memo->pool->entries, entry, in_pool);
         TAILQ_INSERT_TAIL(&memo->pool->entries, entry, in_pool);
     }
@@ -60,10 +60,10 @@ void memo_put(struct memo *memo, const void *key, void *value, size_t size_bytes
     struct memo_entry *entry = MEM_NEW(struct memo_entry);
     *entry = (struct memo_entry){.key = key,
                                  .value = value,
-                                 .size_bytes = sizeof(*entry) + size_bytes,
+                                 .size_bytes = size_bytes > 0 ? sizeof(*entry) + size_bytes : 0,
                                  .free_value = free_value};
     LIST_INSERT_HEAD(&memo->entries, entry, in_memo);
-    if (memo->pool != NULL) {
+    if (memo->pool != NULL && entry->size_bytes > 0) {
         TAILQ_INSERT_TAIL(&memo->pool->entries, entry, in_pool);
         memo->pool->size_bytes += entry->size_bytes;
     }

@@ -286,7 +286,9 @@ static struct rendered *spliced_text(struct api *api, const struct store_object 
     text->body = object->body;
     text->metadata_offset = (size_t)(metadata.data - object->body.data);
     text->brace_offset = text->metadata_offset + metadata.size_bytes - 1;
-    memo_put(object->memo, &memo_key, text, rendered_own_bytes(text), release_spliced);
+    /* Evicting a small text would save little, and could cost a copy of the large body. */
+    const bool stays = rendered_own_bytes(text) < object->body.size_bytes / 32;
+    memo_put(object->memo, &memo_key, text, stays ? 0 : rendered_own_bytes(text), release_spliced);
     return rendered_hold(text);
 }
 

@@ -250,6 +250,8 @@ START_TEST(a_list_continues_after_a_truncated_remainder)
     do {
         again("GET", url, NULL, 200);
         ck_assert(TAILQ_FIRST(&rig.api->remainders)->is_truncated);
+        rig_turn(&rig, 5); /* With AddressSanitizer, a step evicts all that it can. */
+        ck_assert_ptr_null(TAILQ_FIRST(&rig.api->remainders)->items[0].shared->body_copy);
         count += json_array_size(field_at(response.json, "items"));
         TEXT_FORMAT(url, CONFIGS "?limit=2&continue=%s", at(&response, "metadata.continue"));
     } while (at(&response, "metadata.continue")[0] != '\0');

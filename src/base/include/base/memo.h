@@ -29,7 +29,8 @@ void memo_pool_trim(struct memo_pool *pool, size_t limit_bytes);
 
 /* Returns the value under `key`, or NULL. Keys are compared by address. O(values of the memo). */
 const void *memo_get(struct memo *memo, const void *key);
-/* Adds a value under a new key, and takes ownership of it. */
+/* Adds a value under a new key, and takes ownership of it. The pool ignores a value of size 0,
+ * which stays until `memo_clear`. */
 void memo_put(struct memo *memo, const void *key, void *value, size_t size_bytes,
               void (*free_value)(void *value));
 void memo_clear(struct memo *memo);
