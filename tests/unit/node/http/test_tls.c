@@ -1,5 +1,6 @@
 /* Tests which roots a client trusts on hosts with and without CA certificates. */
 #include <check.h>
+#include <glob.h>
 #include <openssl/x509.h>
 #include <sched.h>
 #include <stdio.h>
@@ -28,6 +29,11 @@ START_TEST(a_host_without_roots_uses_the_built_in_ones)
 {
     ck_assert_int_eq(unsetenv("SSL_CERT_FILE"), 0);
     int usual = roots_count();
+    glob_t packaged; /* The private CAs of a Debian host are not built in. */
+    if (glob("/usr/share/ca-certificates/mozilla/*.crt", 0, NULL, &packaged) == 0 &&
+        (int)packaged.gl_pathc < usual)
+        usual = (int)packaged.gl_pathc;
+    globfree(&packaged);
     ck_assert_int_gt(usual, 50);
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
