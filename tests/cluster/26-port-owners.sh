@@ -143,6 +143,7 @@ case_ports_of_services_change_without_a_new_table() {
 }
 
 case_each_port_of_a_node_has_one_owner() {
+    discard_cluster # The proxy keeps its ports for 15 minutes after the Ingresses of earlier cases.
     given_disposable_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     mkdir -p "$MACHINES_DIR/shared/host"
