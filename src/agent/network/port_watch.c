@@ -72,9 +72,7 @@ enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
     if (agent->podnet == NULL ||
         !podnet_find_port_owner(agent->podnet, ip_protocols[protocol], port, namespace_name, owner))
         return API_PORT_FREE;
-    if (string_equal(owner, namespace_name))
-        return API_PORT_OWN;
-    return port_watch_trusts(agent, namespace_name) ? API_PORT_FREE : API_PORT_FOREIGN;
+    return string_equal(owner, namespace_name) ? API_PORT_OWN : API_PORT_FOREIGN;
 }
 
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error)

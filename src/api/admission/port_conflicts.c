@@ -4,6 +4,7 @@
 
 #include "api/host/node.h"
 #include "api/ingress.h"
+#include "api/tenants.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/gateway.h"
@@ -16,6 +17,7 @@
 #include "service/port_requests.h"
 #include "shoal/gateways.h"
 #include "shoal/quarantine.h"
+#include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"
 
 struct write_check {
@@ -178,6 +180,14 @@ static bool wants_port(const struct service *service, const struct model_service
     return false;
 }
 
+static bool is_in_trusted_namespace(const struct write_check *check)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    TEXT_FORMAT(key, "namespaces//%s", check->namespace_name);
+    const struct store_object *object = core_get(check->core, key);
+    return object != NULL && api_namespace_is_trusted(object->body);
+}
+
 /* Rejects a tenant's request for a port that has an owner on all nodes. The request would only
  * wait, but would win as soon as that owner is deleted to be created again. */
 static void check_port_is_free(struct write_check *check, enum model_protocol protocol,
@@ -195,8 +205,9 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
         buf_printf(&check->reason,
                    "port %u on the nodes serves the Ingresses; use an Ingress or another port",
                    port);
-    else if (holder == NULL && api_host_port_owner(&check->api->host, check->namespace_name,
-                                                   protocol, port) == API_PORT_FOREIGN)
+    else if (holder == NULL &&
+             service_port_is_kept(check->api, check->namespace_name, protocol, port) &&
+             !is_in_trusted_namespace(check))
         buf_printf(&check->reason,
                    "port %u on the nodes had another owner in the last 15 minutes; wait, or use "
                    "another port",

@@ -19,9 +19,11 @@
 #include "model/object/implied.h"
 #include "service/limits.h"
 #include "service/service.h"
+#include "shoal/kept_ports.h"
 #include "src/api/floating/floating.h"
 #include "src/api/kinds/autoscalers.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"
 
 static const struct services *table_of(struct api *api)
@@ -251,6 +253,18 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
     return false;
 }
 
+bool service_port_is_kept(struct api *api, const char *namespace_name, enum model_protocol protocol,
+                          uint16_t port)
+{
+    const enum api_port_owner owner =
+        api_host_port_owner(&api->host, namespace_name, protocol, port);
+    if (owner != API_PORT_FREE)
+        return owner == API_PORT_FOREIGN;
+    /* This node may never have served the Service. */
+    const char *last = core_port_owner(api->host.core, (uint8_t)protocol, port);
+    return last != NULL && !string_equal(last, namespace_name);
+}
+
 /* Allocates a node port that no other port in this document uses, and no namespace keeps. */
 static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
 {
@@ -267,8 +281,7 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
         number = services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
                                       writing->name, index + i * MODEL_SERVICE_PORTS_MAX, used,
                                       used_count);
-        if (api_host_port_owner(&writing->api->host, writing->namespace_name, protocol_of(port),
-                                number) != API_PORT_FOREIGN)
+        if (!service_port_is_kept(writing->api, writing->namespace_name, protocol_of(port), number))
             break;
     }
     if (number != 0)

@@ -2,11 +2,13 @@
 
 #include <stdio.h>
 
+#include "base/json_foreach.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"
 #include "model/patch/patch.h"
+#include "service/refresh.h"
 #include "src/core/service/services_internal.h"
 
 #define PORT_KEY_BYTES 16
@@ -18,10 +20,15 @@ static const char *port_key(enum model_protocol protocol, uint16_t port,
     return key;
 }
 
-/* Returns the ports that a Service requests on the nodes, as keys. */
-static json_t *requested_ports(struct bytes body)
+static void add_requested_port(json_t *ports, enum model_protocol protocol, uint16_t port)
 {
     char key[PORT_KEY_BYTES];
+    json_object_set_new(ports, port_key(protocol, port, key), json_integer(protocol << 16 | port));
+}
+
+/* Returns the ports that a Service requests on the nodes. */
+static json_t *requested_ports(struct bytes body)
+{
     struct model_service spec;
     json_t *ports = json_object();
     if (body.size_bytes == 0 || model_service_decode(body, &spec, &ERROR_INIT) < 0)
@@ -29,12 +36,31 @@ static json_t *requested_ports(struct bytes body)
     for (size_t i = 0; i < spec.ports_count; i++) {
         const struct model_service_port *port = &spec.ports[i];
         if (port->node_port != 0)
-            json_object_set_new(ports, port_key(port->protocol, port->node_port, key), json_true());
+            add_requested_port(ports, port->protocol, port->node_port);
         if (spec.type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec.floating_ip == 0)
-            json_object_set_new(ports, port_key(port->protocol, port->port, key), json_true());
+            add_requested_port(ports, port->protocol, port->port);
     }
     model_service_fini(&spec);
     return ports;
+}
+
+size_t service_list_ports(const struct store_object *object,
+                          uint8_t ports[static WIRE_OBJECT_PORTS_BYTES_MAX])
+{
+    size_t size_bytes = 0;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!string_has_prefix(object->key, model_key_prefix(&model_kind_service, NULL, prefix)))
+        return 0;
+    json_auto_t *requested = requested_ports(object->body);
+    JSON_OBJECT_FOREACH (key, port, requested) {
+        if (size_bytes + STORE_PORT_BYTES > WIRE_OBJECT_PORTS_BYTES_MAX)
+            return size_bytes;
+        ports[size_bytes] = (uint8_t)(json_integer_value(port) >> 16);
+        ports[size_bytes + 1] = (uint8_t)(json_integer_value(port) >> 8);
+        ports[size_bytes + 2] = (uint8_t)json_integer_value(port);
+        size_bytes += STORE_PORT_BYTES;
+    }
+    return size_bytes;
 }
 
 json_t *services_read_requests(struct bytes body)

@@ -14,6 +14,7 @@
 #include "shoal/finished.h"
 #include "shoal/gangs.h"
 #include "shoal/gateways.h"
+#include "shoal/kept_ports.h"
 #include "shoal/priority.h"
 #include "shoal/queue.h"
 #include "shoal/quotas.h"
@@ -24,6 +25,7 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 #include "store/deleted_version.h"
+#include "store/kept_ports.h"
 #include "store/revision.h"
 
 const struct store *core_store(const struct core *core)
@@ -291,6 +293,11 @@ struct policy_result core_network_policies(struct core *core, struct arena *aren
 {
     (void)core_refresh_services(core, SIZE_MAX);
     return services_compile_policies(core->services, core->node, arena);
+}
+
+const char *core_port_owner(const struct core *core, uint8_t protocol, uint16_t port)
+{
+    return store_port_owner(core->store, core->now.wall_ms, protocol, port);
 }
 
 bool core_gateway_allows(const struct core *core, const char *key, struct bytes body,

@@ -16,6 +16,7 @@
 #include "controllers/volume_replicas.h"
 #include "gateway/controller.h"
 #include "model/kube/shoal.h"
+#include "service/refresh.h"
 #include "shoal/durability.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/cluster_controllers.h"
@@ -32,6 +33,7 @@
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
 #include "store/archive.h"
+#include "store/kept_ports.h"
 #include "store/lineage.h"
 
 /* Memory limit for decoding one received message. It is far above what a message within the limits
@@ -71,6 +73,7 @@ static struct store *new_store(const struct core_config *config)
     };
     struct store *store = store_new(&limits);
     store_limit_history(store, needs_earlier_body);
+    store_keep_ports(store, config->safe_mode ? NULL : service_list_ports);
     return store;
 }
 

@@ -55,6 +55,7 @@ void store_free(struct store *store)
     arena_fini(&store->scratch);
     record_reader_free(store->reader);
     mem_free(store->reads);
+    mem_free(store->kept_ports);
     mem_free(store->quarantined);
     mem_free(store->persists);
     mem_free(store->old_blobs);

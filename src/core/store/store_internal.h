@@ -13,6 +13,7 @@
 #include "src/core/store/encoding/decode_cache.h"
 #include "store/assignments.h"
 #include "store/hlc.h"
+#include "store/kept_ports.h"
 #include "store/limits.h"
 #include "store/memory.h"
 #include "store/objects.h"
@@ -202,6 +203,9 @@ struct store {
     bool (*needs_body)(
         const struct store_object *version); /* See `store_limit_history`. NULL keeps them all. */
     size_t cluster_objects_max;              /* Set by `store_limit_writes`. */
+    store_list_ports *list_ports;            /* May be NULL. */
+    struct kept_port *kept_ports;
+    size_t kept_ports_count, kept_ports_capacity;
     struct hlc hlc;
     uint64_t precedence_max; /* Of all versions that were merged since the start. */
     struct store_clock clock;

@@ -555,6 +555,24 @@ START_TEST(trust_and_new_privileges_ask_the_voters)
 }
 END_TEST
 
+START_TEST(a_node_keeps_the_ports_of_a_service_that_it_never_served)
+{
+#define THEIRS NAMESPACES "/kube-public/services"
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, THEIRS, BALANCER("'port':5432,'nodePort':30000"), 201);
+    call(owner, "", "DELETE", THEIRS "/s", "", 200);
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
+    SAYS("had another owner");
+    post(tenant, BALANCERS, BALANCER("'port':1,'nodePort':30000"), 403);
+    for (int i = 0; i < 2; i++) { /* Its own port is not kept from it. */
+        post(tenant, BALANCERS, BALANCER("'port':5432,'protocol':'UDP'"), 201);
+        call(tenant, "", "DELETE", BALANCERS "/s", "", 200);
+    }
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/trust");
@@ -582,6 +600,7 @@ int main(void)
     tcase_add_loop_test(tcase, aggregation_is_checked_like_a_wider_role, 0, 2);
     tcase_add_test(tcase, a_tenant_gets_no_port_that_the_node_keeps);
     tcase_add_test(tcase, trust_and_new_privileges_ask_the_voters);
+    tcase_add_test(tcase, a_node_keeps_the_ports_of_a_service_that_it_never_served);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

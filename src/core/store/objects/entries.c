@@ -148,7 +148,8 @@ static bool is_plain(const struct wire_object *object)
 {
     const struct wire_version *parent = &object->parent;
     return object->unknown.size_bytes == 0 && object->version.unknown.size_bytes == 0 &&
-           object->other_serials.size_bytes == 0 && !object->has_original &&
+           object->other_serials.size_bytes == 0 && object->ports.size_bytes == 0 &&
+           !object->has_original &&
            (object->namespace_uid.size_bytes == 0 || object->namespace_uid.size_bytes == 16) &&
            (!object->has_parent ||
             (parent->unknown.size_bytes == 0 && (parent->hlc != 0 || parent->node != 0)));
@@ -410,6 +411,8 @@ void entry_attach(struct store *store, uint32_t id)
     store->schema_counts[entry->head->schema]++;
     if (!probe.deleted)
         budgets_count(store, probe.key, SHARE_OBJECTS, 1);
+    else if (entry->head->whole)
+        kept_ports_note(store, &entry->head->view, decode_whole(entry->head).ports);
 }
 
 void entry_detach(struct store *store, uint32_t id)

@@ -156,4 +156,8 @@ void persist_discard(struct store *store, struct version *version);
 void persist_end(struct store *store, const char *key, struct version *before,
                  struct version *added);
 
+/* ---- kept_ports.c */
+/* Call it once the tombstone is in the indexes. */
+void kept_ports_note(struct store *store, const struct store_object *tombstone, struct bytes ports);
+
 #endif

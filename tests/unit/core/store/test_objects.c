@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "store/kept_ports.h"
 #include "store/lineage.h"
 #include "store/loops.h"
 #include "tests/unit/core/store/lib.h"
@@ -582,10 +583,37 @@ START_TEST(limits_have_a_verdict)
 }
 END_TEST
 
+static void put_port_tombstone(struct store *store, const char *key, uint8_t ms, uint8_t port)
+{
+    struct wire_object tombstone = make_tombstone(key, ms, 2, 1, ms);
+    tombstone.ports = (struct bytes){(const uint8_t[]){0, 0, port, 0}, 4};
+    (void)put_object(store, &tombstone);
+}
+
+START_TEST(a_new_node_learns_the_ports_of_deleted_services)
+{
+    struct store *old = make_store(1), *joined = make_store(3);
+    put_port_tombstone(old, "services/bank/s", 3, 1);
+    put_port_tombstone(old, "services/earlier/s", 2, 1);
+    for (uint8_t i = 10; i <= 42; i++)
+        put_port_tombstone(old, "services/greedy/s", i, i);
+    for (int i = 0; i < 4; i++)
+        (void)exchange(joined, old, at_ms(100), &(struct exchange){0});
+    const struct store *asked = _i == 0 ? old : joined;
+    ck_assert_pstr_eq(store_port_owner(asked, WALL_0 + HOUR_MS / 4, 0, 1), "bank");
+    ck_assert_ptr_null(store_port_owner(asked, WALL_0 + HOUR_MS / 4 + 3, 0, 1));
+    ck_assert_ptr_null(store_port_owner(asked, WALL_0, 0, 10));
+    ck_assert_pstr_eq(store_port_owner(asked, WALL_0, 0, 11), "greedy");
+    store_free(old);
+    store_free(joined);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/store/objects");
     TCase *tcase = tcase_create("objects");
+    tcase_add_loop_test(tcase, a_new_node_learns_the_ports_of_deleted_services, 0, 2);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, merge_rules, 0, ARRAY_LENGTH(scenarios));
     tcase_add_loop_test(tcase, only_a_lost_write_of_a_user_is_reported, 0, 4);

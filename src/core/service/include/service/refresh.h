@@ -7,6 +7,7 @@
 #include "service/policy.h"
 #include "service/service.h"
 #include "service/tenant_request.h"
+#include "store/kept_ports.h"
 #include "store/store.h"
 
 /* `range` is the Service range. */
@@ -71,5 +72,8 @@ bool services_may_route_to(const struct services *services,
 
 /* Asserts the invariants. O(n^2). */
 void services_validate(const struct services *services);
+
+/* Lists the ports that a Service requests on the nodes, and none for another object. */
+store_list_ports service_list_ports;
 
 #endif

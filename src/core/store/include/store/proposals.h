@@ -11,6 +11,7 @@ struct store_proposal {
     struct wire_object record;
     uint8_t namespace_uid[16];
     uint8_t other_serials[WIRE_OBJECT_OTHER_SERIALS_BYTES_MAX];
+    uint8_t ports[WIRE_OBJECT_PORTS_BYTES_MAX];
 };
 
 /* Checks the request and builds its version as `store_write` does, but stores nothing. */
