@@ -157,8 +157,14 @@ bool exposure_record_service(struct api_request *request, const struct model_obj
 bool exposure_record_ingress(struct api_request *request, const struct model_object *object,
                              json_t *json)
 {
-    return ingress_record_request(body_before_write(request->api, object),
-                                  !access_is_owner(&request->user), json);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const enum model_gateway_kind kind = model_gateway_kind_of(model_key_format(&object->key, key));
+    const bool is_marked = (kind == MODEL_GATEWAY || kind == MODEL_GATEWAY_KINDS_COUNT) &&
+                           ingress_record_request(body_before_write(request->api, object),
+                                                  !access_is_owner(&request->user), json);
+    return ingress_record_hosts(core_services(request->api->host.core), key,
+                                model_object_body(object), json) ||
+           is_marked;
 }
 
 /* ---- LoadBalancer Services */

@@ -8,7 +8,7 @@
  * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object);
-/* The `record` hooks for service/port_requests.h. The second is also for Gateways. */
+/* The `record` hooks for service/port_requests.h. The second is also for the Gateway API. */
 bool exposure_record_service(struct api_request *request, const struct model_object *object,
                              json_t *json);
 bool exposure_record_ingress(struct api_request *request, const struct model_object *object,

@@ -142,7 +142,7 @@ bool custom_store(struct api_request *request, const struct resource_path *path,
         conversion_require(request, &path->kind->custom->definition->storage->info, &body);
     if (is_ready) {
         add_records(request->api, path, model_key_format(&object->key, key), has_changed, body);
-        if (model_gateway_kind_of(key) == MODEL_GATEWAY)
+        if (model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT)
             (void)exposure_record_ingress(request, object, body);
         is_ready = set_body(request, body, object);
     }

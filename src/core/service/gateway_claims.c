@@ -5,6 +5,8 @@
 
 #include "base/minmax.h"
 #include "base/text.h"
+#include "model/patch/patch.h"
+#include "service/port_requests.h"
 #include "service/refresh.h"
 #include "src/core/service/services_internal.h"
 
@@ -15,6 +17,18 @@
 static const struct model_gateway_object *spec_of(const struct ingress_record *record)
 {
     return &record->gateway->report.spec;
+}
+
+/* Returns the record that a write would produce. `stored` is NULL for a new object. */
+static struct ingress_record *new_draft(const struct ingress_record *stored, const char *key,
+                                        struct bytes body)
+{
+    memo_auto_t memo = {.pool = NULL};
+    return ingress_record_new(&(struct store_object){
+        .memo = &memo,
+        .key = key,
+        .body = body,
+        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
 }
 
 static bool is_gateway_ref(const struct model_gateway_ref *ref)
@@ -72,13 +86,11 @@ static bool may_claim_for(const struct ingress_record *half, const char *namespa
 static void claim_hosts(struct ingress_table *table, const struct ingress_record *record)
 {
     const struct model_gateway_object *spec = spec_of(record);
-    struct host_owner claim = {.namespace_name = record->namespace_name,
-                               .since_wall_ms =
-                                   max_u64(record->created_wall_ms, table->class_wall_ms),
-                               .is_guest = is_guest(record),
-                               .record = record};
+    struct host_owner claim = {
+        .namespace_name = record->namespace_name, .is_guest = is_guest(record), .record = record};
     for (size_t i = 0; i < record->hosts_count; i++) {
         claim.host = record->hosts[i];
+        claim.since_wall_ms = ingress_record_since(record, claim.host.name, table->class_wall_ms);
         ingress_table_add_claim(table, claim);
     }
     for (size_t i = 0; i < spec->parents_count && is_catch_all_route(record); i++) {
@@ -87,12 +99,13 @@ static void claim_hosts(struct ingress_table *table, const struct ingress_record
             may_claim_for(record, gateway->namespace_name) &&
             may_claim_for(gateway, gateway->namespace_name))
             ingress_table_add_claim(
-                table,
-                (struct host_owner){.host = {"", false},
-                                    .namespace_name = gateway->namespace_name,
-                                    .since_wall_ms = max_u64(record->created_wall_ms,
-                                                             gateway->gateway->since_wall_ms),
-                                    .record = record});
+                table, (struct host_owner){
+                           .host = {"", false},
+                           .namespace_name = gateway->namespace_name,
+                           .since_wall_ms = max_u64(
+                               ingress_record_since(record, "", 0),
+                               ingress_record_since(gateway, "", gateway->gateway->since_wall_ms)),
+                           .record = record});
     }
 }
 
@@ -158,6 +171,43 @@ static bool catch_all_parents_are_allowed(const struct ingress_table *table,
             return false;
     }
     return true;
+}
+
+/* ---- Inherited claims, also those of Ingresses (docs/adr/0295) */
+
+static void inherit_claim(const struct ingress_record *record, const struct host_owner *owner,
+                          json_t *hosts)
+{
+    if (host_owner_origin(owner) < record->created_wall_ms)
+        json_object_set_new(hosts, owner->host.name,
+                            json_integer((json_int_t)host_owner_origin(owner)));
+}
+
+/* Returns true if the object can be half of a catch-all of `owner`, and of nobody else's. */
+static bool is_own_half(const struct model_gateway_object *spec, const char *owner)
+{
+    /* No namespace is named "", so every half is its rival. */
+    return is_rival_half(spec, "") && !is_rival_half(spec, owner);
+}
+
+bool ingress_record_hosts(const struct services *services, const char *key, struct bytes body,
+                          json_t *json)
+{
+    const struct ingress_table *table = &services->ingresses;
+    struct ingress_record *record = new_draft(ingress_table_find(table, key), key, body);
+    const struct host_owner *owner = ingress_table_owner(table, "");
+    json_auto_t *hosts = json_object();
+    if (owner != NULL && record->gateway != NULL &&
+        is_own_half(spec_of(record), owner->namespace_name))
+        inherit_claim(record, owner, hosts);
+    for (size_t i = 0; i < record->hosts_count; i++) {
+        owner = ingress_table_owner(table, record->hosts[i].name);
+        if (owner != NULL && string_equal(owner->namespace_name, record->namespace_name))
+            inherit_claim(record, owner, hosts);
+    }
+    ingress_record_free(record);
+    json_auto_t *patch = json_pack("{s:{s:O}}", "shoal", "hosts", hosts);
+    return json_object_size(hosts) > 0 && model_patch_merge(json, patch, &ERROR_INIT) == 0;
 }
 
 /* ---- Writes of hostnames */
@@ -308,12 +358,7 @@ bool services_gateway_allows(const struct services *services, const struct store
 {
     const struct ingress_table *table = &services->ingresses;
     const struct ingress_record *stored = ingress_table_find(table, key);
-    memo_auto_t memo = {.pool = NULL};
-    struct ingress_record *record = ingress_record_new(&(struct store_object){
-        .memo = &memo,
-        .key = key,
-        .body = body,
-        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
+    struct ingress_record *record = new_draft(stored, key, body);
     const bool is_allowed =
         record->gateway == NULL ||
         (class_is_allowed(table, stored, record, reason) &&

@@ -19,8 +19,10 @@ static int compare_owners(const void *left, const void *right)
     if (order == 0)
         order = compare_u64(a->since_wall_ms, b->since_wall_ms);
     if (order == 0)
-        order = ingress_compare_ages(a->record, b->record);
-    return order != 0 ? order : strcmp(a->namespace_name, b->namespace_name);
+        order = compare_u64(host_owner_origin(a), host_owner_origin(b));
+    if (order == 0)
+        order = strcmp(a->namespace_name, b->namespace_name);
+    return order != 0 ? order : ingress_compare_ages(a->record, b->record);
 }
 
 /* `record` may be NULL. */
@@ -33,7 +35,8 @@ static struct host_owner claim_of(const struct ingress_record *record, size_t in
 {
     return (struct host_owner){.host = record->hosts[index],
                                .namespace_name = record->namespace_name,
-                               .since_wall_ms = record->created_wall_ms,
+                               .since_wall_ms =
+                                   ingress_record_since(record, record->hosts[index].name, 0),
                                .record = record};
 }
 

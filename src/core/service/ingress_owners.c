@@ -26,7 +26,7 @@ size_t ingress_table_host_index(const struct ingress_table *table, const char *h
     return at;
 }
 
-static const struct host_owner *find_owner(const struct ingress_table *table, const char *host)
+const struct host_owner *ingress_table_owner(const struct ingress_table *table, const char *host)
 {
     const size_t at = ingress_table_host_index(table, host);
     return at < table->owners_count && string_equal(table->owners[at].host.name, host)
@@ -41,7 +41,7 @@ static bool is_foreign(const struct host_owner *owner, const char *namespace_nam
 
 const char *services_host_owner(const struct services *services, const char *host)
 {
-    const struct host_owner *owner = find_owner(&services->ingresses, host);
+    const struct host_owner *owner = ingress_table_owner(&services->ingresses, host);
     return owner != NULL ? owner->namespace_name : NULL;
 }
 
@@ -54,7 +54,7 @@ static const struct host_owner *find_wildcard(const struct ingress_table *table,
     char *first = strchr((char *)(uintptr_t)buf_text(&copy), '.');
     for (char *dot = first; dot != NULL; dot = strchr(dot + 1, '.')) {
         dot[-1] = '*';
-        const struct host_owner *owner = find_owner(table, dot - 1);
+        const struct host_owner *owner = ingress_table_owner(table, dot - 1);
         if (owner != NULL &&
             (dot == first ? host[0] != '*' : owner->spans_labels && strchr(dot + 1, '.') != NULL))
             return owner;
@@ -64,7 +64,7 @@ static const struct host_owner *find_wildcard(const struct ingress_table *table,
 
 const struct host_owner *ingress_table_receiver(const struct ingress_table *table, const char *host)
 {
-    const struct host_owner *owner = find_owner(table, host);
+    const struct host_owner *owner = ingress_table_owner(table, host);
     if (owner == NULL)
         return find_wildcard(table, host);
     return owner->host.is_fallback ? NULL : owner;
@@ -79,7 +79,7 @@ bool ingress_table_is_covered(const struct ingress_table *table, const char *hos
 bool ingress_table_is_enclave(const struct ingress_table *table,
                               const struct ingress_record *record, const char *host)
 {
-    const struct host_owner *owner = find_owner(table, host);
+    const struct host_owner *owner = ingress_table_owner(table, host);
     return owner != NULL && owner->record == record &&
            ingress_table_is_covered(table, host, record->namespace_name);
 }
@@ -95,7 +95,7 @@ const char *services_foreign_host_under(const struct services *services, const c
     for (size_t i = 0; i < services->ingresses.owners_count; i++) {
         const struct host_owner *owner = &services->ingresses.owners[i];
         if (ingress_wildcard_covers(wildcard, owner->host.name) &&
-            is_foreign(find_owner(&services->ingresses, owner->host.name), namespace_name))
+            is_foreign(ingress_table_owner(&services->ingresses, owner->host.name), namespace_name))
             return owner->host.name;
     }
     return NULL;
@@ -225,7 +225,7 @@ static void each_problem(const struct ingress_table *table, const struct ingress
     }
     for (size_t i = 0; i < record->hosts_count; i++) {
         const struct model_ingress_host *host = &record->hosts[i];
-        const struct host_owner *owner = find_owner(table, host->name);
+        const struct host_owner *owner = ingress_table_owner(table, host->name);
         if (!is_foreign(owner, record->namespace_name))
             continue;
         buf_clear(&text);
@@ -299,7 +299,7 @@ static bool hosts_are_free(const struct ingress_table *table, const struct ingre
 static bool spares_catch_all(const struct ingress_table *table, const char *host,
                              const char *namespace_name, struct buf *reason)
 {
-    const struct host_owner *owner = find_owner(table, "");
+    const struct host_owner *owner = ingress_table_owner(table, "");
     if (host[0] != '*' || strchr(host + 2, '.') != NULL || !is_foreign(owner, namespace_name))
         return true;
     put_foreign("", owner, reason);
@@ -323,7 +323,7 @@ bool ingress_table_host_is_free(const struct ingress_table *table, const char *h
 bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
                                wall_ms_t since_wall_ms)
 {
-    const struct host_owner *owner = find_owner(table, host);
+    const struct host_owner *owner = ingress_table_owner(table, host);
     return owner != NULL && !owner->host.is_fallback && !owner->is_guest &&
            owner->since_wall_ms < since_wall_ms;
 }
@@ -381,7 +381,7 @@ bool services_may_serve_class(const struct services *services, const char *class
             const char *host = record->hosts[j].name;
             const struct host_owner *owner = ingress_table_receiver(table, host);
             if (record->hosts[j].is_fallback || !is_foreign(owner, record->namespace_name) ||
-                ingress_table_claim_loses(table, host, record->created_wall_ms))
+                ingress_table_claim_loses(table, host, ingress_record_since(record, host, 0)))
                 continue;
             buf_printf(reason, "Shoal would then serve the Ingress %s, but ",
                        strchr(record->key, '/') + 1);

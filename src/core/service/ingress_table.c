@@ -124,6 +124,7 @@ struct ingress_record *ingress_record_new(const struct store_object *object)
     record->created_wall_ms = object->created_wall_ms;
     record->body_bytes = object->body.size_bytes;
     record->is_by_tenant = ingress_is_by_tenant(object->body);
+    record->inherited = ingress_read_inherited(object->body);
     if (!model_key_parse(object->key, &key))
         return record;
     record->namespace_name = keep(record, key.namespace_name);
@@ -151,6 +152,7 @@ void ingress_record_free(struct ingress_record *record)
         model_gateway_fini(&record->gateway->report.spec);
         mem_free(record->gateway->attachments);
     }
+    json_decref(record->inherited);
     arena_fini(&record->arena);
     mem_free(record);
 }
@@ -166,6 +168,15 @@ bool ingress_record_has_host(const struct ingress_record *record, const char *ho
         if (!record->hosts[i].is_fallback && string_equal(record->hosts[i].name, host))
             return true;
     return false;
+}
+
+wall_ms_t ingress_record_since(const struct ingress_record *record, const char *host,
+                               wall_ms_t start_wall_ms)
+{
+    const json_int_t inherited = json_integer_value(json_object_get(record->inherited, host));
+    if (start_wall_ms > record->created_wall_ms)
+        return start_wall_ms;
+    return min_u64(inherited > 0 ? (wall_ms_t)inherited : UINT64_MAX, record->created_wall_ms);
 }
 
 void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim)

@@ -3,7 +3,10 @@
 #ifndef SHOAL_SERVICE_INGRESS_TABLE_H
 #define SHOAL_SERVICE_INGRESS_TABLE_H
 
+#include <jansson.h>
+
 #include "base/arena.h"
+#include "base/minmax.h"
 #include "base/time.h"
 #include "service/ingress.h"
 #include "src/core/service/gateway_record.h"
@@ -23,6 +26,7 @@ struct ingress_record {
     wall_ms_t created_wall_ms;
     struct model_ingress_host *hosts;
     size_t hosts_count;
+    json_t *inherited; /* See `ingress_record_hosts`. May be NULL. */
     struct ingress_usage usage;
     size_t body_bytes;
     bool is_valid; /* It is an Ingress, and could be decoded. */
@@ -45,6 +49,12 @@ struct host_owner {
     const struct ingress_record *record;
 };
 
+/* Decides between claims that started together, and is what the namespace's next claim inherits. */
+static inline wall_ms_t host_owner_origin(const struct host_owner *claim)
+{
+    return min_u64(claim->since_wall_ms, claim->record->created_wall_ms);
+}
+
 /* Invariant: `records` is sorted by key. `owners` has all claims, by host with the winner first,
  * and is empty while records are being read. */
 struct ingress_table {
@@ -66,6 +76,7 @@ struct ingress_table {
 
 /* ---- port_requests.c */
 bool ingress_is_by_tenant(struct bytes body);
+json_t *ingress_read_inherited(struct bytes body);
 /* A route does not count, because only its Gateway makes it use the nodes' ports. */
 bool ingress_record_needs_ports(const struct ingress_record *record);
 
@@ -77,6 +88,10 @@ void ingress_record_free(struct ingress_record *record);
 uint32_t ingress_record_ip(const struct ingress_record *record);
 /* Returns true if the record, which may be NULL, names the host. */
 bool ingress_record_has_host(const struct ingress_record *record, const char *host);
+/* Returns the time of the record's claim to a host. If it has counted only since `start_wall_ms`,
+ * that is the result. */
+wall_ms_t ingress_record_since(const struct ingress_record *record, const char *host,
+                               wall_ms_t start_wall_ms);
 /* Decodes changed objects and subtracts the work from the budget `*steps`. Returns true once all
  * are decoded. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
@@ -103,6 +118,8 @@ bool ingress_table_settle_one(struct ingress_table *table, const struct ingress_
 
 /* ---- ingress_owners.c */
 int ingress_compare_ages(const struct ingress_record *a, const struct ingress_record *b);
+/* Returns the host's winning claim, or NULL. */
+const struct host_owner *ingress_table_owner(const struct ingress_table *table, const char *host);
 /* Returns the index of the host's first claim, or its insertion point. */
 size_t ingress_table_host_index(const struct ingress_table *table, const char *host);
 /* Decides admission in one namespace, or with NULL, in all. Returns true if it has changed for a

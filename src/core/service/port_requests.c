@@ -129,6 +129,12 @@ bool ingress_is_by_tenant(struct bytes body)
     return ingress->shoal->tenant;
 }
 
+json_t *ingress_read_inherited(struct bytes body)
+{
+    KUBE_LOCAL(port_requester, ingress, body);
+    return slice_parse(ingress->shoal->hosts);
+}
+
 bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json)
 {
     if (!(stored.size_bytes > 0 ? ingress_is_by_tenant(stored) : is_by_tenant))

@@ -2,9 +2,11 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/decode/address_pool.h"
+#include "service/ingress.h"
 #include "service/service.h"
 #include "shoal/floating.h"
 #include "src/api/floating/floating.h"
@@ -379,6 +381,49 @@ START_TEST(the_quota_counts_the_addresses_of_gateways)
 }
 END_TEST
 
+#define INGRESSES_OF(namespace) "/apis/networking.k8s.io/v1/namespaces/" namespace "/ingresses"
+#define CLASSES                 "/apis/networking.k8s.io/v1/ingressclasses"
+#define FORGED                  "{\"hosts\":{\"a.io\":1}}"
+#define HOST_INGRESS(name, class)                                                                  \
+    "{\"metadata\":{\"name\":\"" name "\"},\"shoal\":" FORGED                                      \
+    ",\"spec\":{\"ingressClassName\":\"" class "\","                                               \
+                                               "\"rules\":[{\"host\":\"a.io\",\"http\":{"          \
+                                               "\"paths\":[{\"path\":\"/"                          \
+                                               "\",\"pathType\":\"Prefix\","                       \
+                                               "\"backend\":{\"service\":{\"name\":\"s\","         \
+                                               "\"port\":{\"number\":80}}}}]}}]}}"
+
+START_TEST(a_host_outlasts_the_oldest_object_of_its_owner)
+{
+    static const struct {
+        const char *method, *url, *body;
+        int status;
+    } steps[] = {
+        {"POST", INGRESSES_OF("default"), HOST_INGRESS("first", "shoal"), 201},
+        {"POST", CLASSES, "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"controller\":\"a.io/x\"}}",
+         201},
+        {"POST", INGRESSES_OF("kube-public"), HOST_INGRESS("loser", "x"), 201},
+        {"DELETE", CLASSES "/x", NULL, 200},
+        {"PATCH", INGRESSES_OF("kube-public") "/loser", "{\"shoal\":" FORGED "}", 200},
+        {"POST", INGRESSES_OF("default"), HOST_INGRESS("second", "shoal"), 201},
+        {"DELETE", INGRESSES_OF("default") "/first", NULL, 200},
+        {"POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+         DEFINITION("httproutes", "HTTPRoute", "Namespaced"), 201},
+        {"POST", GATEWAY_API "/namespaces/default/httproutes",
+         OBJECT("HTTPRoute", "r", "", "\"hostnames\":[\"a.io\"]"), 201},
+        {"DELETE", INGRESSES_OF("default") "/second", NULL, 200},
+    };
+    install_gateways();
+    for (size_t i = 0; i < ARRAY_LENGTH(steps); i++) {
+        rig_turn(&rig, 10);
+        expect(steps[i].method, steps[i].url, steps[i].body, steps[i].status, "");
+        ck_assert_pstr_eq(services_host_owner(core_services(rig.core), "a.io"), "default");
+    }
+    expect("DELETE", GATEWAY_API "/namespaces/default/httproutes/r", NULL, 200, "");
+    ck_assert_pstr_eq(services_host_owner(core_services(rig.core), "a.io"), "kube-public");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/floating");
@@ -400,6 +445,7 @@ int main(void)
     tcase_add_test(tcase, an_annotation_takes_no_address_that_is_in_use);
     tcase_add_test(tcase, an_address_is_not_given_away_while_an_object_stores_it);
     tcase_add_test(tcase, the_quota_counts_the_addresses_of_gateways);
+    tcase_add_test(tcase, a_host_outlasts_the_oldest_object_of_its_owner);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

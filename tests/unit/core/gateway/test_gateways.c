@@ -19,6 +19,7 @@
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
+#include "service/port_requests.h"
 #include "shoal/floating.h"
 #include "shoal/gateways.h"
 #include "tests/unit/core/existing_object.h"
@@ -68,6 +69,17 @@ static void store(const char *key, const char *body)
     cluster_write(&c, via, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body, CORE_ACK_LOCAL,
                   0);
     cluster_run(&c, 100);
+}
+
+/* Stores the object with the claims that it inherits. */
+static void store_recorded(const char *key, const char *body)
+{
+    json_auto_t *json = slice_parse(bytes_of_string(body));
+    const bool inherits =
+        json != NULL && !string_has_prefix(key, "namespaces/") &&
+        ingress_record_hosts(core_services(c.peers[via].core), key, bytes_of_string(body), json);
+    MEM_AUTO char *recorded = inherits ? model_dump_generated(json, &(size_t){0}) : NULL;
+    store(key, inherits ? recorded : body);
 }
 
 /* Stores the object without any check, as if it came from a peer. */
@@ -862,7 +874,7 @@ static void store_and_check(const struct random_write *writes, size_t count, str
         is_delegated |= before[1] >= 0 && asks_for_name(write, tenants[before[1]]);
         buf_printf(history, "%s %s %s\n", write > writes ? "+" : "-", write->key, write->body);
         if (write->host != NULL || find_written(write->key)->host != NULL)
-            store(write->key, write->body);
+            store_recorded(write->key, write->body);
         *find_written(write->key) = *write;
     }
     may_move[0] |= is_under_wildcard && (may_move[1] || is_delegated);
@@ -1091,6 +1103,33 @@ START_TEST(an_invalid_field_is_named)
 }
 END_TEST
 
+static void put_recorded(const char *name, const char *spec)
+{
+    MEM_AUTO char *body = as_admitted(name, spec);
+    store_recorded(key_of(name), body);
+}
+
+START_TEST(the_loser_of_a_race_waits_for_the_last_claim_of_the_winner)
+{
+    const char *host = _i == 0 ? "a.io" : "";
+    const char *route = _i == 0 ? OWN_ROUTE("a.io") : OWN_ROUTE("");
+    apply_ingress("red", host);
+    apply_ingress("blue", host);
+    put_recorded("Gateway red/g", "{gatewayClassName: shoal, listeners: [{" OPEN "}]}");
+    put_recorded("HTTPRoute red/second", route);
+    store("ingresses.networking.k8s.io/red/i", "");
+    put_recorded("HTTPRoute red/third", route);
+    store(key_of("HTTPRoute red/second"), "");
+    put_recorded("HTTPRoute red/third", route);
+    put_recorded("HTTPRoute blue/r", route);
+    ck_assert_str_eq(owner_of(host), "red");
+    /* A new class revives no inherited claim. */
+    store(key_of("GatewayClass /shoal"), "");
+    put("GatewayClass /shoal", "{controllerName: shoal.dev/gateway}");
+    ck_assert_str_eq(owner_of(host), "blue");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/gateway");
@@ -1126,6 +1165,7 @@ int main(void)
     tcase_set_timeout(random, 60);
     tcase_add_loop_test(random, no_sequence_of_writes_takes_a_served_host, 0, ARRAY_LENGTH(seeds));
     suite_add_tcase(suite, random);
+    tcase_add_loop_test(tcase, the_loser_of_a_race_waits_for_the_last_claim_of_the_winner, 0, 2);
     suite_add_tcase(suite, tcase);
     suite_add_tcase(suite, nodes);
     SRunner *runner = srunner_create(suite);

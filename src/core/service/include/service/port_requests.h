@@ -29,6 +29,10 @@ struct port_request service_port_request(const struct service *service,
 /* Marks an Ingress or Gateway, `json`, that a tenant creates, or that is marked as `stored`.
  * Returns true if it did. */
 bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json);
+/* Records in `json`, an Ingress, Gateway or route with that key and body, since when its namespace
+ * has owned its hosts, if that is longer than the object exists. Returns true if it did. */
+bool ingress_record_hosts(const struct services *services, const char *key, struct bytes body,
+                          json_t *json);
 /* Returns true if tenants have created all served Ingresses and Gateways. O(n). */
 bool services_routes_are_by_tenants(const struct services *services);
 /* Returns true if the proxy may have a port that a node still keeps for the namespace `owner`: an
