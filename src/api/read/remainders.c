@@ -20,7 +20,16 @@
 static size_t bytes_held(const struct remainder *remainder)
 {
     return remainder->query.size_bytes + remainder->data.size_bytes + remainder->shared_bytes +
-           remainder->count * sizeof(remainder->items[0]);
+           remainder->count * sizeof(remainder->items[0]) + remainder->dictionary.size_bytes +
+           ZSTD_sizeof_CCtx(remainder->compressor) + ZSTD_sizeof_DCtx(remainder->decompressor);
+}
+
+static void free_codecs(struct remainder *remainder)
+{
+    ZSTD_freeCCtx(remainder->compressor);
+    ZSTD_freeDCtx(remainder->decompressor);
+    remainder->compressor = NULL;
+    remainder->decompressor = NULL;
 }
 
 static void drop(struct api *api, struct remainder *remainder)
@@ -31,8 +40,7 @@ static void drop(struct api *api, struct remainder *remainder)
     buf_fini(&remainder->query);
     buf_fini(&remainder->data);
     buf_fini(&remainder->dictionary);
-    ZSTD_freeCCtx(remainder->compressor);
-    ZSTD_freeDCtx(remainder->decompressor);
+    free_codecs(remainder);
     mem_free(remainder->items);
     mem_free(remainder);
 }
@@ -66,6 +74,8 @@ void remainder_release(struct api *api, struct remainder *remainder, uint64_t ke
     if (remainder == NULL)
         return;
     remainder->users_count--;
+    if (remainder->users_count == 0)
+        free_codecs(remainder);
     remainder->expires_boot_ms = api_now(api).boot_ms + (remainder->is_complete ? keep_ms : 0);
     TAILQ_REMOVE(&api->remainders, remainder, link);
     TAILQ_INSERT_TAIL(&api->remainders, remainder, link);

@@ -282,6 +282,7 @@ START_TEST(a_long_remainder_is_compressed)
         const struct remainder *rest = TAILQ_FIRST(&rig.api->remainders);
         ck_assert_uint_lt(rest->shared_bytes + rest->data.size_bytes,
                           REMAINDER_PLAIN_BYTES_MAX + 2 * VALUE_BYTES);
+        ck_assert(rest->compressor == NULL && rest->decompressor == NULL);
         json_array_extend(paged, field_at(response.json, "items"));
         TEXT_FORMAT(url, JOBS "?limit=7&continue=%s", at(&response, "metadata.continue"));
     } while (at(&response, "metadata.continue")[0] != '\0');
