@@ -16,6 +16,7 @@ enum { UNDELIVERED, IN_TRANSIT };
 #define RETRY_MS             500
 #define BATCH_BYTES_MAX      ((size_t)1 << 20)
 #define BATCH_NAMESPACES_MAX 128
+#define BATCH_HALVINGS_MAX   4
 /* Expired Events are never served, so freeing them is not urgent. */
 #define SWEEP_MS 300000
 /* Every delivery costs both holders a handshake, so the nodes of a larger cluster take turns. */
@@ -118,6 +119,10 @@ static void on_delivered(void *user, const struct exchange_result *result)
     struct event_namespace *namespace = event_store_namespace(&events->store, events->delivering);
     struct text_entry *entry = NULL;
     bool failed = result->failures_count > 0;
+    if (failed)
+        events->batch_halvings = BATCH_HALVINGS_MAX;
+    else if (events->batch_halvings > 0)
+        events->batch_halvings--;
     events->delivering[0] = '\0';
     events->deliver_boot_ms = api_now(events->api).boot_ms + (failed ? RETRY_MS : 0);
     events->api->host.wake(events->api->host.context);
@@ -182,7 +187,7 @@ static void fill_batch(struct events *events, struct event_namespace *namespace,
     namespace->undelivered = false;
     TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
         if (holders->count == 1 || namespace->common_mark == holders->identity ||
-            batch->size_bytes >= BATCH_BYTES_MAX)
+            batch->size_bytes >= BATCH_BYTES_MAX >> events->batch_halvings)
             break;
         if (entry->mark == holders->identity)
             continue;
@@ -216,8 +221,9 @@ static void deliver_next(struct events *events)
         if (count == BATCH_NAMESPACES_MAX)
             break;
     }
-    for (size_t i = 0; i < count && batch.size_bytes < BATCH_BYTES_MAX &&
-                       receivers.members_count <= UNPACED_MEMBERS_MAX;
+    for (size_t i = 0;
+         i < count && batch.size_bytes < (BATCH_BYTES_MAX >> events->batch_halvings) &&
+         receivers.members_count <= UNPACED_MEMBERS_MAX;
          i++) {
         const struct holders holders = holders_of(events->api, due[i]->name);
         if (batch.size_bytes == 0) {

@@ -30,6 +30,7 @@ struct events {
     uint64_t delivering_identity;
     boot_ms_t delivering_since_boot_ms;
     boot_ms_t deliver_boot_ms, sweep_boot_ms;
+    unsigned batch_halvings; /* A full batch may never cross a slow link in time. */
 };
 
 /* ---- delivery.c */

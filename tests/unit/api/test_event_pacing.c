@@ -3,6 +3,7 @@
 #include <check.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "src/api/api_internal.h"
 #include "src/api/events/events_internal.h"
 #include "tests/unit/api/rig.h"
@@ -125,6 +126,65 @@ START_TEST(namespaces_with_the_same_holders_share_a_delivery)
 }
 END_TEST
 
+/* Returns how many Events arrive, if deliveries of more than `count_max` fail. */
+static size_t count_delivered(size_t count_max)
+{
+    size_t total = 0;
+    for (int i = 0; i < 100; i++) {
+        const struct text_entry *entry = NULL;
+        size_t count = 0;
+        pending_done = NULL;
+        rig.now.boot_ms += 500;
+        events_tick(rig.api);
+        if (pending_done == NULL)
+            continue;
+        TAILQ_FOREACH (entry,
+                       &event_store_namespace(&rig.api->events->store, "a")->events.by_arrival,
+                       by_arrival)
+            count += entry->mark == 1; /* In transit. */
+        pending_done(rig.api->events,
+                     &(struct exchange_result){.failures_count = count > count_max});
+        total += count > count_max ? 0 : count;
+    }
+    return total;
+}
+
+static void keep_large(char name, uint64_t delivered_to)
+{
+    char key[] = "events/a/e", text[30000];
+    key[9] = name;
+    TEXT_FORMAT(text, "{%29000s}", "");
+    events_keep(rig.api->events, &(struct text_object){.key = key, .text = text}, delivered_to);
+}
+
+START_TEST(a_backlog_crosses_a_slow_link)
+{
+    members_count = 2;
+    self = 1;
+    for (char name = 'a'; name <= 'z'; name++)
+        keep_large(name, 0);
+    ck_assert_uint_eq(count_delivered(4), 26);
+}
+END_TEST
+
+START_TEST(delivered_events_hide_no_undelivered_one)
+{
+    members_count = 2;
+    self = 1;
+    const uint64_t identity = holders_of(rig.api, "a").identity;
+    keep_large('a', identity);
+    ck_assert_uint_eq(count_delivered(SIZE_MAX), 0);
+    keep_large('b', 0);
+    keep_large('c', identity);
+    ck_assert_uint_eq(count_delivered(0), 0);
+    ck_assert_uint_eq(count_delivered(SIZE_MAX), 1);
+    while (holders_of(rig.api, "a").identity == identity)
+        members_count++;
+    events_members_changed(rig.api);
+    ck_assert_uint_eq(count_delivered(SIZE_MAX), 3);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/event_pacing");
@@ -133,6 +193,8 @@ int main(void)
     tcase_add_loop_test(tcase, waits_grow_with_the_cluster, 0, ARRAY_LENGTH(rows));
     tcase_add_test(tcase, a_paused_namespace_does_not_delay_another);
     tcase_add_test(tcase, namespaces_with_the_same_holders_share_a_delivery);
+    tcase_add_test(tcase, a_backlog_crosses_a_slow_link);
+    tcase_add_test(tcase, delivered_events_hide_no_undelivered_one);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
