@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workload/workload.h"
@@ -798,6 +799,57 @@ START_TEST(a_replica_enters_the_queue_when_the_room_vanishes)
 }
 END_TEST
 
+START_TEST(a_sample_never_delays_a_node_whose_turn_is_near)
+{
+    enum { COUNT = 400, AHEAD = 16 };
+    static struct wire_member records[COUNT];
+    static struct control_member many[COUNT];
+    static const char body[] =
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w\","
+        "\"namespace\":\"default\"},\"spec\":{\"replicas\":0,\"template\":{\"spec\":{"
+        "\"containers\":[{\"image\":\"i\",\"name\":\"c\"}]}}}}";
+    const struct store_request request = {.verb = STORE_CREATE,
+                                          .key = "deployments.apps/default/w",
+                                          .body = bytes_of_string(body),
+                                          .new_uid = {1}};
+    const uint64_t self = _i == 0 ? 1 : COUNT; /* Inside or outside the sample. */
+    for (uint64_t i = 0; i < COUNT; i++) {
+        records[i] = (struct wire_member){
+            .node = i + 1,
+            .generation = 1,
+            .capacity = {.cpu_milli = 8000, .memory_bytes = 1 << 30, .pods = 250}};
+        many[i] = (struct control_member){.node = i + 1, .record = &records[i]};
+    }
+    struct store *store = store_new(&(struct store_config){.node = self, .generation = 1});
+    const struct control_view view = {.now = {.boot_ms = 1000, .wall_ms = 1748736000000},
+                                      .store = store,
+                                      .members = many,
+                                      .members_count = COUNT};
+    const struct reconcile_context ctx = {
+        .control = control_new(&(struct control_config){.node = self, .generation = 1}),
+        .view = &view};
+    struct model_workload spec;
+    ck_assert_int_eq(model_workload_decode(request.body, &spec, &ERROR_INIT), 0);
+    control_object_changed(ctx.control, request.new_uid, request.key, view.now.boot_ms);
+    struct control_workload *workload = workload_find(ctx.control, request.new_uid);
+    struct candidates candidates = {.found = false};
+    size_t far_count = 0;
+    candidates_find(&ctx, workload, &spec, &candidates);
+    for (uint32_t ordinal = 0; ordinal < 200; ordinal++) {
+        preferences_auto_t list = slot_preference_list(&ctx, workload, &candidates, ordinal);
+        const bool is_far = slot_is_far_behind(&ctx, workload, &candidates, ordinal, AHEAD);
+        for (size_t i = 0; is_far && i < AHEAD; i++)
+            ck_assert_uint_ne(list.nodes[i].node, self);
+        far_count += is_far;
+    }
+    ck_assert_uint_gt(far_count, 150);
+    candidates_fini(&candidates);
+    model_workload_fini(&spec);
+    control_free(ctx.control);
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/placement");
@@ -840,6 +892,7 @@ int main(void)
     tcase_add_loop_test(tcase, replicas_skip_the_queue_only_while_many_nodes_have_room, 0, 2);
     tcase_add_test(tcase, an_edit_keeps_a_waiting_workload_in_the_queue);
     tcase_add_test(tcase, a_replica_enters_the_queue_when_the_room_vanishes);
+    tcase_add_loop_test(tcase, a_sample_never_delays_a_node_whose_turn_is_near, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

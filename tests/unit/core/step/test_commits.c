@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -917,6 +919,25 @@ START_TEST(a_new_minority_completes_no_write_that_needs_a_quorum)
 }
 END_TEST
 
+static bool append_body(void *context, const struct store_object *object, bool lost)
+{
+    buf_append_bytes(context, object->body);
+    return true;
+}
+
+START_TEST(only_permits_stay_in_the_history_of_a_job)
+{
+    static const char key[] = "jobprogresses.shoal.dev/default/j";
+    static const char *const bodies[] = {"{\"step\":1}", "{\"n\":1}", "{\"step\":[]}",
+                                         "{\"step\":2}", "{}"};
+    buf_auto_t history = BUF_INIT;
+    for (size_t i = 0; i < ARRAY_LENGTH(bodies); i++)
+        cluster_write(&c, a, CORE_APPLY, key, bodies[i], CORE_ACK_LOCAL, 0);
+    core_each_version(c.peers[a].core, key, append_body, &history);
+    ck_assert_str_eq(buf_text(&history), "{\"step\":2}{\"step\":1}");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/commits");
@@ -969,6 +990,7 @@ int main(void)
                         2);
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);
     tcase_add_loop_test(tcase, a_new_minority_completes_no_write_that_needs_a_quorum, 0, 8);
+    tcase_add_test(tcase, only_permits_stay_in_the_history_of_a_job);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

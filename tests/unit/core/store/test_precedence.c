@@ -329,6 +329,20 @@ START_TEST(precedences_saturate)
 }
 END_TEST
 
+START_TEST(a_write_loses_only_to_a_controller_that_missed_it)
+{
+    struct store *store = make_store(100);
+    const struct wire_object write = make_object(KEY, 20, 1, 10, 1, "{}");
+    struct wire_object tombstone = make_tombstone(KEY, 40, 1, 10, _i == 1 ? 2 : 1);
+    tombstone.by_controller = _i != 2;
+    if (_i >= 3) /* It follows the write, or a later one. */
+        tombstone.parent = (struct wire_version){.hlc = hlc_at(_i == 3 ? 20 : 30), .node = 1};
+    ck_assert_int_eq(put_object(store, &tombstone), STORE_NEW);
+    ck_assert(store_lost_to_collection(store, KEY, write.uid, write.version) == (_i == 0));
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/store/precedence");
@@ -346,6 +360,7 @@ int main(void)
     tcase_add_test(tcase, proposals_see_through_reissues);
     tcase_add_loop_test(tcase, an_impossible_original_is_invalid, 0, 4);
     tcase_add_test(tcase, precedences_saturate);
+    tcase_add_loop_test(tcase, a_write_loses_only_to_a_controller_that_missed_it, 0, 5);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
