@@ -51,8 +51,8 @@ static const struct {
 };
 
 /* These are unknown only to the client-only build. */
-static const char *const node_commands[] = {"agent", "doctor",    "install", "shutdown",
-                                            "token", "uninstall", NULL};
+static const char *const node_commands[] = {"agent",    "doctor", "install",   "local",
+                                            "shutdown", "token",  "uninstall", NULL};
 
 const char *cli_command_hint(const char *word)
 {
