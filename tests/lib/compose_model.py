@@ -120,7 +120,7 @@ def is_used(value, steps):
 def check_table(fields):
     """A unit test ensures that the page lists exactly the table."""
     page = (ROOT / "docs/reference/compose.md").read_text()
-    rows = re.findall(r"^\| `(\S+)` \| (?:honored|warned|rejected) ", page, re.M)
+    rows = re.findall(r"^\| `(\S+)` \| (?:honored|harmless|warned|rejected) ", page, re.M)
     table = {path for path in rows if "x-shoal" not in path}
     return [f"{path} is only in the {'table' if path in table else 'schema'}" for path in sorted(table ^ fields)]
 
