@@ -220,10 +220,10 @@ static void put_agent(const struct api_host *host, struct buf *out)
     put_process(out, host);
 }
 
-void metrics_respond(struct api_request *request, const struct buf *text)
+void metrics_respond(struct api_request *request, struct buf *text)
 {
-    respond(request, 200, "text/plain; version=0.0.4; charset=utf-8",
-            (struct bytes){text->data, text->size_bytes});
+    respond_buf(request, 200, "text/plain; version=0.0.4; charset=utf-8", text);
+    *text = BUF_INIT;
 }
 
 struct volume_series {

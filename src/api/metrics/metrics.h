@@ -10,7 +10,8 @@ void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);
 
 /* ---- metrics.c */
-void metrics_respond(struct api_request *request, const struct buf *text);
+/* Takes the contents of `text`. */
+void metrics_respond(struct api_request *request, struct buf *text);
 /* Serve all metrics, those of the agent, or those that cAdvisor would report. */
 void metrics_handle(struct api_request *request);
 void metrics_agent_handle(struct api_request *request);

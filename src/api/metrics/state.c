@@ -118,8 +118,7 @@ static const struct {
 static void scrape_fini(void *state)
 {
     struct scrape *scrape = state;
-    if (scrape->samples != NULL)
-        state_samples_free(scrape->samples);
+    state_samples_free(scrape->samples);
     buf_fini(&scrape->text);
 }
 
@@ -136,8 +135,6 @@ static bool pump(void *state)
         scrape->assignment = (struct store_assignment_cursor){.node = 0};
     }
     state_samples_write(scrape->samples, &scrape->text);
-    state_samples_free(scrape->samples); /* They can take many megabytes, as can the response. */
-    scrape->samples = NULL;
     metrics_respond(scrape->request, &scrape->text);
     return false;
 }

@@ -429,7 +429,7 @@ void state_samples_add(struct state_samples *samples, const struct model_kind_in
     json_decref(object);
 }
 
-void state_samples_write(const struct state_samples *samples, struct buf *out)
+void state_samples_write(struct state_samples *samples, struct buf *out)
 {
     char name[NAME_BYTES];
     for (size_t i = 0; i < GROUPS_COUNT; i++)
@@ -438,5 +438,6 @@ void state_samples_write(const struct state_samples *samples, struct buf *out)
             buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, groups[i].families[j].help, name,
                        is_counter ? "counter" : "gauge");
             buf_append_bytes(out, bytes_of_buf(&samples->texts[i][j]));
+            buf_fini(&samples->texts[i][j]);
         }
 }

@@ -15,6 +15,7 @@ void state_samples_free(struct state_samples *samples);
 /* Adds the samples of an object, as clients see it. Takes ownership of it. Ignores NULL. */
 void state_samples_add(struct state_samples *samples, const struct model_kind_info *kind,
                        json_t *object);
-void state_samples_write(const struct state_samples *samples, struct buf *out);
+/* Moves the samples to `out`. They can take many megabytes. */
+void state_samples_write(struct state_samples *samples, struct buf *out);
 
 #endif

@@ -264,6 +264,9 @@ uint64_t access_tenant(const struct api_request *request);
 /* ---- respond.c. Once the response is complete, these functions have no effect. `content_type`
  * must be static. */
 void respond(struct api_request *request, int status, const char *content_type, struct bytes body);
+/* The same without a copy. Takes ownership of `body`. */
+void respond_buf(struct api_request *request, int status, const char *content_type,
+                 struct buf *body);
 /* Call it before the status is set. */
 void respond_header(struct api_request *request, const char *name, const char *value);
 /* Both take ownership of `json`. The first responds in protobuf if the client prefers it and the

@@ -51,8 +51,8 @@ void respond_header(struct api_request *request, const char *name, const char *v
 }
 
 /* Takes the contents of `body`. */
-static void respond_buf(struct api_request *request, int status, const char *content_type,
-                        struct buf *body)
+void respond_buf(struct api_request *request, int status, const char *content_type,
+                 struct buf *body)
 {
     struct api_response *response = &request->response;
     if (!is_open(request)) {
