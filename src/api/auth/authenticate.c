@@ -527,13 +527,12 @@ static bool is_revocable(const struct api_request *request)
            (route == NULL || (route->handle != session_create && route->handle != session_delete));
 }
 
-boot_ms_t access_due(const struct api_request *request)
+boot_ms_t access_due(const struct api_request *request, struct instant now)
 {
     const struct api *api = request->api;
     wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
     if (!is_revocable(request) || (ends_wall_ms == 0 && !api->credentials.changed))
         return BOOT_MS_NEVER;
-    struct instant now = api_now(api);
     if (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms)
         return now.boot_ms;
     const boot_ms_t ends_boot_ms =

@@ -76,7 +76,7 @@ void credentials_on_change(struct api *api, struct bytes key);
 void credentials_on_step(struct api *api);
 void credential_table_fini(struct credentials *credentials);
 /* Returns when the credential of a request in progress must be checked again. */
-boot_ms_t access_due(const struct api_request *request);
+boot_ms_t access_due(const struct api_request *request, struct instant now);
 /* Call these before and after `access_lost` is applied to all requests. Pass the result of the
  * first to the second. */
 uint64_t access_begin_recheck(struct api *api);

@@ -60,7 +60,15 @@ bool held_is_obsolete(struct events *events, const char *namespace_name,
 /* ---- exchange.c: requests to other nodes */
 #define EVENT_RECORDS_TYPE "application/vnd.shoal.events"
 void event_record_write(const struct text_object *event, struct buf *text);
-/* Merges the records in `text` into `ret_events`. Returns false if one is malformed. */
+struct event_reader {
+    struct bytes rest;
+    struct buf strings; /* Of the last record. The caller frees it. */
+};
+/* Reads the next record, which is valid until the next call. Returns false at the end, or if it is
+ * malformed. Does not check the key. */
+bool event_record_read(struct event_reader *reader, struct text_object *ret_event);
+/* Merges the records in `text` into `ret_events`, unless that is NULL. Returns false if one is
+ * malformed. */
 bool event_records_read(struct bytes text, struct text_table *ret_events);
 
 struct exchange_result {

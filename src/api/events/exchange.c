@@ -1,13 +1,9 @@
 /* Sends requests about Events to other nodes and merges their responses (proto/events.md 3). */
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "http1/response.h"
-#include "model/encoding/json_field.h"
 #include "src/api/events/events_internal.h"
 #include "src/api/peers/peer_request.h"
 
@@ -19,10 +15,20 @@
 
 enum { VERSION, AGE_MS, DELETED, KEY_BYTES, TEXT_BYTES, NUMBERS_COUNT };
 
+/* This avoids printf, because a node that fails can leave thousands of Events to be copied. */
 void event_record_write(const struct text_object *event, struct buf *text)
 {
-    buf_printf(text, "%" PRIu64 " %" PRIu64 " %d %zu %zu\n", event->version, event->age_ms,
-               (int)event->deleted, strlen(event->key), strlen(event->text));
+    uint64_t numbers[NUMBERS_COUNT] = {event->version, event->age_ms, event->deleted,
+                                       strlen(event->key), strlen(event->text)};
+    char line[NUMBERS_COUNT * sizeof("18446744073709551615")];
+    size_t at = sizeof(line);
+    for (size_t i = NUMBERS_COUNT; i-- > 0;) {
+        line[--at] = i + 1 < NUMBERS_COUNT ? ' ' : '\n';
+        do
+            line[--at] = (char)('0' + numbers[i] % 10);
+        while ((numbers[i] /= 10) > 0);
+    }
+    buf_append(text, line + at, sizeof(line) - at);
     buf_append_text(text, event->key);
     buf_append_text(text, event->text);
 }
@@ -42,58 +48,48 @@ static bool take_number(struct bytes *text, uint8_t separator, uint64_t *ret_num
     return true;
 }
 
-static char *take_text(struct bytes *text, uint64_t size_bytes)
+static void take_text(struct event_reader *reader, uint64_t size_bytes)
 {
-    char *copy = mem_strndup((const char *)text->data, size_bytes);
-    *text = (struct bytes){text->data + size_bytes, text->size_bytes - size_bytes};
-    return copy;
+    buf_append(&reader->strings, reader->rest.data, size_bytes);
+    buf_append(&reader->strings, "", 1);
+    reader->rest.data += size_bytes;
+    reader->rest.size_bytes -= size_bytes;
+}
+
+bool event_record_read(struct event_reader *reader, struct text_object *ret_event)
+{
+    uint64_t numbers[NUMBERS_COUNT];
+    for (size_t i = 0; i < NUMBERS_COUNT; i++)
+        if (!take_number(&reader->rest, i + 1 < NUMBERS_COUNT ? ' ' : '\n', &numbers[i]))
+            return false;
+    if (numbers[KEY_BYTES] + numbers[TEXT_BYTES] > reader->rest.size_bytes)
+        return false;
+    buf_clear(&reader->strings);
+    take_text(reader, numbers[KEY_BYTES]);
+    take_text(reader, numbers[TEXT_BYTES]);
+    if (reader->strings.overflowed)
+        return false;
+    *ret_event = (struct text_object){.key = buf_text(&reader->strings),
+                                      .text = buf_text(&reader->strings) + numbers[KEY_BYTES] + 1,
+                                      .version = numbers[VERSION],
+                                      .age_ms = numbers[AGE_MS],
+                                      .deleted = numbers[DELETED] != 0};
+    return true;
 }
 
 bool event_records_read(struct bytes text, struct text_table *ret_events)
 {
+    struct event_reader reader = {.rest = text, .strings = BUF_INIT};
+    struct text_object event;
     bool valid = true;
-    while (valid && text.size_bytes > 0) {
-        uint64_t numbers[NUMBERS_COUNT];
-        struct model_key parsed;
-        for (size_t i = 0; i < NUMBERS_COUNT; i++)
-            if (!take_number(&text, i + 1 < NUMBERS_COUNT ? ' ' : '\n', &numbers[i]))
-                return false;
-        if (numbers[KEY_BYTES] + numbers[TEXT_BYTES] > text.size_bytes)
-            return false;
-        MEM_AUTO char *key = take_text(&text, numbers[KEY_BYTES]);
-        MEM_AUTO char *json = take_text(&text, numbers[TEXT_BYTES]);
-        valid = model_key_parse(key, &parsed) && model_kind_info(parsed.kind)->unreplicated;
-        if (valid)
-            (void)text_table_merge(ret_events,
-                                   &(struct text_object){.key = key,
-                                                         .text = json,
-                                                         .version = numbers[VERSION],
-                                                         .age_ms = numbers[AGE_MS],
-                                                         .deleted = numbers[DELETED] != 0},
-                                   0);
-    }
-    return valid;
-}
-
-/* Merges the response of an agent that keeps only its own Events, as a JSON list. */
-static bool read_list(struct bytes text, struct text_table *ret_events)
-{
-    json_auto_t *list = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
-    const json_t *items = json_object_get(list, "items");
-    bool valid = json_is_array(items);
-    JSON_ARRAY_FOREACH (item, items) {
+    while (valid && reader.rest.size_bytes > 0) {
         struct model_key key;
-        char key_text[MODEL_KEY_TEXT_BYTES_MAX];
-        if (!model_key_set(&key, MODEL_KIND_EVENT, field_text(item, "metadata.namespace"),
-                           field_text(item, "metadata.name")))
-            continue;
-        MEM_AUTO char *json = backend_dump(item);
-        const struct text_object event = {
-            .key = model_key_format(&key, key_text),
-            .text = json,
-            .version = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10)};
-        (void)text_table_merge(ret_events, &event, 0);
+        valid = event_record_read(&reader, &event) && model_key_parse(event.key, &key) &&
+                model_kind_info(key.kind)->unreplicated;
+        if (valid && ret_events != NULL)
+            (void)text_table_merge(ret_events, &event, 0);
     }
+    buf_fini(&reader.strings);
     return valid;
 }
 
@@ -171,8 +167,7 @@ static bool take_response(struct exchange *exchange, const struct http1_response
         return false;
     const struct bytes body = bytes_of_buf(&response->body);
     exchange->conflict = exchange->conflict || response->status == 409;
-    return bytes_have_prefix(body, "{") ? read_list(body, &exchange->events)
-                                        : event_records_read(body, &exchange->events);
+    return event_records_read(body, &exchange->events);
 }
 
 static void proceed(struct exchange *exchange);

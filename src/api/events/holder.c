@@ -107,12 +107,12 @@ static const char *namespace_of(const struct api_request *request)
 /* Responds with the Events, and frees them. */
 static void respond_records(struct api_request *request, int status, struct text_table *events)
 {
-    buf_auto_t text = BUF_INIT;
+    struct buf text = BUF_INIT;
     const struct text_entry *entry = NULL;
     TAILQ_FOREACH (entry, &events->by_arrival, by_arrival)
         event_record_write(&entry->object, &text);
     text_table_fini(events);
-    respond(request, status, EVENT_RECORDS_TYPE, bytes_of_buf(&text));
+    respond_buf(request, status, EVENT_RECORDS_TYPE, &text);
 }
 
 void events_held_get(struct api_request *request)
@@ -128,25 +128,25 @@ void events_held_get(struct api_request *request)
     respond_records(request, 200, &events);
 }
 
-static void reject_records(struct api_request *request, struct text_table *events)
+static void reject_records(struct api_request *request)
 {
-    text_table_fini(events);
     respond_failure(request, 400, "BadRequest", NULL, "the body has malformed Event records");
 }
 
+/* Reading the body twice is cheaper than a temporary table. */
 void events_held_merge(struct api_request *request)
 {
-    const struct text_entry *entry = NULL;
-    struct text_table events;
-    text_table_init(&events);
-    if (!event_records_read(bytes_of_buf(&request->body), &events)) {
-        reject_records(request, &events);
+    const uint64_t delivered_to = query_number(request, "holders", 0);
+    struct event_reader reader = {.rest = bytes_of_buf(&request->body), .strings = BUF_INIT};
+    struct text_object event;
+    if (!event_records_read(reader.rest, NULL)) {
+        reject_records(request);
         return;
     }
-    TAILQ_FOREACH (entry, &events.by_arrival, by_arrival)
-        events_keep(request->api->events, &entry->object, query_number(request, "holders", 0));
-    text_table_fini(&events);
-    respond_records(request, 200, &events);
+    while (event_record_read(&reader, &event))
+        events_keep(request->api->events, &event, delivered_to);
+    buf_fini(&reader.strings);
+    respond(request, 200, EVENT_RECORDS_TYPE, bytes_of_string(""));
 }
 
 /* The body is one record, whose version is the base of the write. */
@@ -156,7 +156,8 @@ void events_held_put(struct api_request *request)
     text_table_init(&given);
     text_table_init(&result);
     if (!event_records_read(bytes_of_buf(&request->body), &given) || given.count != 1) {
-        reject_records(request, &given);
+        text_table_fini(&given);
+        reject_records(request);
         return;
     }
     const struct text_object *event = &TAILQ_FIRST(&given.by_arrival)->object;

@@ -48,10 +48,9 @@ struct text_entry *text_table_next(struct text_entry *entry)
     return RB_NEXT(text_keys, NULL, entry);
 }
 
-struct text_entry *text_table_put(struct text_table *table, const struct text_object *object,
-                                  boot_ms_t now_boot_ms)
+static struct text_entry *replace(struct text_table *table, struct text_entry *old,
+                                  const struct text_object *object, boot_ms_t now_boot_ms)
 {
-    struct text_entry *old = text_table_find(table, object->key);
     struct text_entry *entry = mem_alloc(1, size_of(object));
     char *key = (char *)(entry + 1), *text = key + strlen(object->key) + 1;
     entry->object = *object;
@@ -69,6 +68,12 @@ struct text_entry *text_table_put(struct text_table *table, const struct text_ob
     return entry;
 }
 
+struct text_entry *text_table_put(struct text_table *table, const struct text_object *object,
+                                  boot_ms_t now_boot_ms)
+{
+    return replace(table, text_table_find(table, object->key), object, now_boot_ms);
+}
+
 /* Orders two versions of an object. Equal version numbers, which different nodes can assign, are
  * ordered by content so that every node keeps the same one. */
 static bool supersedes(const struct text_object *a, const struct text_object *b)
@@ -81,10 +86,10 @@ static bool supersedes(const struct text_object *a, const struct text_object *b)
 struct text_entry *text_table_merge(struct text_table *table, const struct text_object *object,
                                     boot_ms_t now_boot_ms)
 {
-    const struct text_entry *old = text_table_find(table, object->key);
+    struct text_entry *old = text_table_find(table, object->key);
     if (old != NULL && !supersedes(object, &old->object))
         return NULL;
-    return text_table_put(table, object, now_boot_ms);
+    return replace(table, old, object, now_boot_ms);
 }
 
 void text_table_remove(struct text_table *table, struct text_entry *entry)

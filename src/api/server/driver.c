@@ -220,10 +220,11 @@ static boot_ms_t due_of(const struct api_request *request)
 
 boot_ms_t driver_deadline(const struct api *api)
 {
+    const struct instant now = api_now(api);
     boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->ready) ? BOOT_MS_NEVER : 0;
     const struct api_request *request = NULL;
     LIST_FOREACH (request, &api->requests, link) {
-        const boot_ms_t recheck_boot_ms = access_due(request);
+        const boot_ms_t recheck_boot_ms = access_due(request, now);
         deadline_boot_ms = MIN(deadline_boot_ms, recheck_boot_ms);
         deadline_boot_ms = MIN(deadline_boot_ms, MIN(timeout_of(request), due_of(request)));
     }
