@@ -179,7 +179,7 @@ struct managed_pod {
     uint64_t pressure_number, pressure_bytes, pressure_files_count;
     bool gone;
     struct history history;
-    struct managed_container *containers; /* Has `spec.containers_count` elements. */
+    struct managed_container **containers; /* Has `spec.containers_count` elements. */
 };
 
 RB_HEAD(pod_tree, managed_pod);
@@ -321,8 +321,8 @@ bool managed_pod_main_finished(const struct managed_pod *pod);
 bool managed_pod_is_finished(const struct managed_pod *pod);
 
 /* lifecycle/container_state.c */
-void container_init(struct managed_container *container, struct managed_pod *pod, size_t index);
-void container_fini(struct managed_container *container);
+struct managed_container *container_new(struct managed_pod *pod, size_t index);
+void container_free(struct managed_container *container);
 const struct runtime_container *container_spec(const struct managed_container *container);
 struct container_record *container_record(const struct managed_container *container);
 void container_start(struct managed_container *container);

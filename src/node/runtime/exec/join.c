@@ -27,7 +27,7 @@ int runtime_join_container(struct runtime *runtime, const char *pod_id, struct a
     const struct managed_pod *pod = runtime_find(runtime, pod_id);
     if (pod == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
-    const struct managed_container *container = &pod->containers[0];
+    const struct managed_container *container = pod->containers[0];
     const char *name = container_spec(container)->name;
     if (container->stage != CONTAINER_RUN || managed_pod_is_terminating(pod))
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);

@@ -360,13 +360,13 @@ static int find_running(struct runtime *runtime, const char *pod_id, const char 
         return fail_absent_pod(runtime, pod_id, error);
     if (choose_container(pod, name, &index, error) < 0)
         return -1;
-    if (pod->containers[index].stage != CONTAINER_RUN)
+    if (pod->containers[index]->stage != CONTAINER_RUN)
         return error_set(error, ERROR_CONFLICT, "container %s of pod %s is not running",
                          pod->spec.containers[index].name, pod->spec.name);
     if (!has_session_slot(pod))
         return error_set(error, ERROR_LIMIT,
                          "the namespace has too many exec and attach sessions on this node");
-    *ret_container = &pod->containers[index];
+    *ret_container = pod->containers[index];
     return 0;
 }
 

@@ -94,7 +94,7 @@ struct managed_pod *adopt_read_pod(struct runtime *runtime, const char *pod_id, 
     if (read_record(pod, &problem) < 0 && problem.code != ERROR_NOT_FOUND)
         runtime_problem(runtime, pod_id, &problem);
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        pod->containers[i].stage = stage_of(&pod->record.containers[i]);
+        pod->containers[i]->stage = stage_of(&pod->record.containers[i]);
     return pod;
 }
 
@@ -120,7 +120,7 @@ static void load_one(void *user, const char *pod_id)
         return;
     pod->adopting = true;
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        container_reload_message(&pod->containers[i]);
+        container_reload_message(pod->containers[i]);
     pod->stage = POD_UP;
 }
 
@@ -190,13 +190,13 @@ static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from
             if (name != NULL && string_equal(name, pod->spec.containers[i].name))
                 entry = &from->containers[j];
         }
-        adopt_container(&pod->containers[i], entry);
+        adopt_container(pod->containers[i], entry);
     }
     if (pod->record.stopping && pod->stop_began_ms == 0)
         pod->stop_began_ms = uv_now(pod->runtime->loop);
     if (pod->record.stopping)
         for (size_t i = 0; i < pod->spec.containers_count; i++)
-            container_stop(&pod->containers[i], pod->record.stop_grace_ms);
+            container_stop(pod->containers[i], pod->record.stop_grace_ms);
     else if (pod->record.evicted[0] != 0)
         managed_pod_stop_evicted(pod);
     managed_pod_arm_deadline(pod);
@@ -268,7 +268,7 @@ static void adopt_missing(struct managed_pod *pod)
     bool finished = is_finished(pod);
     pod->stage = POD_REST;
     for (size_t i = 0; !finished && i < pod->spec.containers_count; i++)
-        container_on_lost(&pod->containers[i], lost_text);
+        container_on_lost(pod->containers[i], lost_text);
     report_adoption(pod, !finished);
     pod->adopting = false;
     if (finished && !pod->record.stopping)

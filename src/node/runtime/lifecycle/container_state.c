@@ -32,10 +32,12 @@ static struct runtime *runtime_of(const struct managed_container *container)
     return container->pod->runtime;
 }
 
-void container_init(struct managed_container *container, struct managed_pod *pod, size_t index)
+struct managed_container *container_new(struct managed_pod *pod, size_t index)
 {
+    struct managed_container *container = MEM_NEW(struct managed_container);
     *container = (struct managed_container){.pod = pod, .index = index};
     deadline_init(&container->timer, on_timer, container);
+    return container;
 }
 
 /* Cancels the container's timers, probes and hooks. */
@@ -48,7 +50,7 @@ static void cancel_callbacks(struct managed_container *container)
     container->startup_passed = false;
 }
 
-void container_fini(struct managed_container *container)
+void container_free(struct managed_container *container)
 {
     cancel_callbacks(container);
     if (runtime_of(container)->client != NULL)
@@ -57,6 +59,7 @@ void container_fini(struct managed_container *container)
     mem_free(container->termination_message);
     mem_free(container->user);
     mem_free(container->resize_error);
+    mem_free(container);
 }
 
 bool container_is_settled(const struct managed_container *container)

@@ -86,8 +86,11 @@ int runtime_add_container(struct runtime *runtime, const char *pod_id,
     list[count].sidecar = true;
     pod->spec.containers = list;
     pod->spec.containers_count = pod->record.containers_count = count + 1;
+    /* The worker reads the records only once the pod has stopped. */
+    pod->record.containers =
+        mem_realloc(pod->record.containers, count + 1, sizeof(*pod->record.containers));
     memset(&pod->record.containers[count], 0, sizeof(pod->record.containers[count]));
-    container_init(&pod->containers[count], pod, count);
+    pod->containers[count] = container_new(pod, count);
     job_save_pod(pod);
     managed_pod_check(pod);
     return 0;

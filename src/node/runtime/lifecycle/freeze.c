@@ -159,7 +159,7 @@ static void request(struct runtime_freeze *freeze, struct frozen_pod *frozen)
                                       .until_boot_ms = freeze->deadline_boot_ms};
     pod->is_frozen = true;
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        probes_note_freeze(&pod->containers[i]);
+        probes_note_freeze(pod->containers[i]);
     shim_call(freeze->runtime->client, &call, on_reply, frozen);
 }
 

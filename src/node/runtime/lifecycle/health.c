@@ -24,8 +24,8 @@ uint64_t runtime_shim_progress(struct runtime *runtime)
 static bool is_in_grace_period(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (pod->containers[i].stage == CONTAINER_RUN ||
-            pod->containers[i].stage == CONTAINER_LAUNCH)
+        if (pod->containers[i]->stage == CONTAINER_RUN ||
+            pod->containers[i]->stage == CONTAINER_LAUNCH)
             return uv_now(pod->runtime->loop) < pod->stop_began_ms + pod->record.stop_grace_ms;
     return false;
 }

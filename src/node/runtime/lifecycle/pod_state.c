@@ -55,16 +55,17 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
     managed->runtime = runtime;
     buf_append(&managed->tag, managed->spec.tag, managed->spec.tag_bytes);
     managed->record.containers_count = managed->spec.containers_count;
-    /* Reserve slots for ephemeral containers now, because the arrays must not move. */
+    /* Reserve slots for ephemeral containers now, because the array must not move. */
     size_t capacity = managed->spec.containers_count + RUNTIME_EPHEMERAL_MAX;
-    managed->containers = MEM_NEW_ARRAY(struct managed_container, capacity);
-    managed->record.containers = MEM_NEW_ARRAY(struct container_record, capacity);
+    managed->containers = MEM_NEW_ARRAY(struct managed_container *, capacity);
+    managed->record.containers =
+        MEM_NEW_ARRAY(struct container_record, managed->spec.containers_count);
     deadline_init(&managed->timer, on_timer, managed);
     deadline_init(&managed->transient_timer, on_slow_start, managed);
     deadline_init(&managed->active_deadline, on_active_deadline, managed);
     deadline_init(&managed->resize_timer, resize_on_timer, managed);
     for (size_t i = 0; i < managed->spec.containers_count; i++)
-        container_init(&managed->containers[i], managed, i);
+        managed->containers[i] = container_new(managed, i);
     struct managed_pod *other = RB_INSERT(pod_tree, &runtime->pods, managed);
     ASSERT(other == NULL);
     runtime->pods_count++;
@@ -78,7 +79,7 @@ void managed_pod_free(struct managed_pod *pod)
     host_paths_cancel(pod);
     volume_job_cancel(pod);
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        container_fini(&pod->containers[i]);
+        container_free(pod->containers[i]);
     deadline_cancel(&runtime->deadlines, &pod->timer);
     deadline_cancel(&runtime->deadlines, &pod->transient_timer);
     deadline_cancel(&runtime->deadlines, &pod->active_deadline);
@@ -209,7 +210,7 @@ void managed_pod_attached(struct managed_pod *pod, uint32_t epoch, const struct 
 static bool start_init_containers(struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        struct managed_container *container = &pod->containers[i];
+        struct managed_container *container = pod->containers[i];
         if (!pod->spec.containers[i].init_container)
             continue;
         if (container->stage == CONTAINER_WAIT)
@@ -225,7 +226,7 @@ static bool start_init_containers(struct managed_pod *pod)
 bool managed_pod_main_finished(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        const struct managed_container *container = &pod->containers[i];
+        const struct managed_container *container = pod->containers[i];
         if (pod->spec.containers[i].sidecar)
             continue;
         if (pod->spec.containers[i].init_container && container->stage == CONTAINER_DONE &&
@@ -240,7 +241,7 @@ bool managed_pod_main_finished(const struct managed_pod *pod)
 bool managed_pod_is_finished(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (pod->spec.containers[i].sidecar && !container_is_settled(&pod->containers[i]))
+        if (pod->spec.containers[i].sidecar && !container_is_settled(pod->containers[i]))
             return false;
     return managed_pod_main_finished(pod);
 }
@@ -248,7 +249,7 @@ bool managed_pod_is_finished(const struct managed_pod *pod)
 static bool all_settled(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (!container_is_settled(&pod->containers[i]))
+        if (!container_is_settled(pod->containers[i]))
             return false;
     return true;
 }
@@ -256,7 +257,7 @@ static bool all_settled(const struct managed_pod *pod)
 static bool main_settled(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (!pod->spec.containers[i].sidecar && !container_is_settled(&pod->containers[i]))
+        if (!pod->spec.containers[i].sidecar && !container_is_settled(pod->containers[i]))
             return false;
     return true;
 }
@@ -266,7 +267,7 @@ static bool main_settled(const struct managed_pod *pod)
 static void stop_sidecars(struct managed_pod *pod, uint32_t grace_ms)
 {
     for (size_t i = pod->spec.containers_count; i > 0; i--) {
-        struct managed_container *container = &pod->containers[i - 1];
+        struct managed_container *container = pod->containers[i - 1];
         if (!pod->spec.containers[i - 1].sidecar)
             continue;
         container_stop(container, grace_ms);
@@ -309,8 +310,8 @@ void managed_pod_check(struct managed_pod *pod)
     if (start_init_containers(pod))
         for (size_t i = 0; i < pod->spec.containers_count; i++)
             if (!pod->spec.containers[i].init_container &&
-                pod->containers[i].stage == CONTAINER_WAIT)
-                container_start(&pod->containers[i]);
+                pod->containers[i]->stage == CONTAINER_WAIT)
+                container_start(pod->containers[i]);
     if (managed_pod_main_finished(pod))
         stop_sidecars(pod, pod->spec.grace_ms);
     if (managed_pod_is_finished(pod))
@@ -389,7 +390,7 @@ static void on_timer(void *user)
 void managed_pod_lost(struct managed_pod *pod, const char *why)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        container_on_lost(&pod->containers[i], why);
+        container_on_lost(pod->containers[i], why);
     if (pod->stored)
         job_save_record(pod, NULL);
     managed_pod_clear(pod);
@@ -409,9 +410,9 @@ void managed_pod_on_exited(struct managed_pod *pod, const char *why)
 void managed_pod_stop_evicted(struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        container_stop(&pod->containers[i],
+        container_stop(pod->containers[i],
                        pod->record.active_deadline ? pod->spec.grace_ms : EVICTION_GRACE_MS);
-        if (pod->containers[i].stage == CONTAINER_DONE)
+        if (pod->containers[i]->stage == CONTAINER_DONE)
             pod->record.containers[i].final = true;
     }
 }
@@ -431,7 +432,7 @@ void managed_pod_cut_grace(struct managed_pod *pod)
     ASSERT(pod->stage == POD_UP && managed_pod_is_terminating(pod));
     pod->is_grace_cut = true;
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        container_stop(&pod->containers[i], EVICTION_GRACE_MS);
+        container_stop(pod->containers[i], EVICTION_GRACE_MS);
     managed_pod_check(pod);
 }
 
@@ -493,7 +494,7 @@ void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *re
     case POD_UP:
         for (size_t i = 0; i < pod->spec.containers_count; i++)
             if (!pod->spec.containers[i].sidecar)
-                container_stop(&pod->containers[i], pod->record.stop_grace_ms);
+                container_stop(pod->containers[i], pod->record.stop_grace_ms);
         managed_pod_check(pod);
         return;
     case POD_CLEAR:

@@ -121,7 +121,7 @@ void resize_check(struct managed_pod *pod)
         pod->resize_jobs_count > 0)
         return;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        struct managed_container *container = &pod->containers[i];
+        struct managed_container *container = pod->containers[i];
         const bool is_stale =
             !container_size_equal(resize_actual_size(container), wanted_size(container));
         if (!is_stale)
@@ -215,9 +215,9 @@ void runtime_resize_pod(struct runtime *runtime, const char *id, struct containe
     arena_init(pod->resized, SIZE_MAX); /* No limit is needed: the encoded size is limited. */
     /* A container that has not started has recorded no size. */
     for (size_t i = 0; i < pod->spec.containers_count && !pod->spec.is_resized; i++)
-        pod->record.containers[i].size = wanted_size(&pod->containers[i]);
+        pod->record.containers[i].size = wanted_size(pod->containers[i]);
     for (size_t i = 0; i < count; i++)
-        change_spec(&pod->containers[i], &containers[i]);
+        change_spec(pod->containers[i], &containers[i]);
     pod->spec.is_resized = true;
     pod->spec.memory_request_bytes = pod_size.memory_request_bytes;
     set_size(&pod->spec.resources, pod_size);

@@ -73,9 +73,9 @@ static bool init_pending(const struct managed_pod *pod)
         if (pod->spec.containers[i].ephemeral != NULL)
             continue;
         else if (pod->spec.containers[i].sidecar
-                     ? !pod->containers[i].startup_passed
+                     ? !pod->containers[i]->startup_passed
                      : pod->spec.containers[i].init_container &&
-                           (pod->containers[i].stage != CONTAINER_DONE ||
+                           (pod->containers[i]->stage != CONTAINER_DONE ||
                             pod->record.containers[i].last.exit_code != 0))
             return true;
     return false;
@@ -161,7 +161,7 @@ static void fill_container(const struct managed_container *container,
 static bool is_transient(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (pod->containers[i].stage > CONTAINER_LAUNCH || pod->record.containers[i].has_last)
+        if (pod->containers[i]->stage > CONTAINER_LAUNCH || pod->record.containers[i].has_last)
             return false;
     return pod->transient_timer.is_set && pod->reason[0] == 0 && !managed_pod_is_terminating(pod);
 }
@@ -172,8 +172,8 @@ void status_fill(const struct managed_pod *pod, struct runtime_status *ret_statu
     struct runtime_container_status *statuses = pod->runtime->statuses;
     bool ready = pod->stage == POD_UP;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        fill_container(&pod->containers[i], &statuses[i]);
-        outcomes[i] = outcome_of(&pod->containers[i]);
+        fill_container(pod->containers[i], &statuses[i]);
+        outcomes[i] = outcome_of(pod->containers[i]);
         if (pod->spec.containers[i].ephemeral == NULL &&
             (!pod->spec.containers[i].init_container || pod->spec.containers[i].sidecar) &&
             !statuses[i].ready)

@@ -382,7 +382,7 @@ static bool is_finished(const struct runtime_log *log)
     const struct managed_pod *pod = pod_of(log);
     if (!log->options.follow || pod == NULL || log->options.previous)
         return true;
-    const struct managed_container *container = &pod->containers[log->container];
+    const struct managed_container *container = pod->containers[log->container];
     return container->stage == CONTAINER_DONE || pod->stage == POD_REST;
 }
 

@@ -163,7 +163,7 @@ static uint64_t read_node_memory_bytes(void)
 static void read_pod(struct managed_pod *pod, bool unread)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        struct managed_container *container = &pod->containers[i];
+        struct managed_container *container = pod->containers[i];
         if (container->stage != CONTAINER_RUN || (unread && container->meter.window_ms > 0))
             continue;
         const struct meter_reading reading = {
@@ -198,7 +198,7 @@ static void remember_pod(struct managed_pod *pod)
     uint64_t cpu_nano = 0, memory_bytes = 0;
     bool runs = false;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        const struct managed_container *container = &pod->containers[i];
+        const struct managed_container *container = pod->containers[i];
         if (container->stage != CONTAINER_RUN)
             continue;
         runs = true;
@@ -281,7 +281,7 @@ void runtime_each_usage(struct runtime *runtime, bool traffic,
         struct usage containers[RUNTIME_CONTAINERS_MAX];
         read_pod(pod, true);
         for (size_t i = 0; i < pod->spec.containers_count; i++) {
-            const struct managed_container *container = &pod->containers[i];
+            const struct managed_container *container = pod->containers[i];
             if (container->stage != CONTAINER_RUN || container->meter.window_ms == 0)
                 continue;
             containers[usage.containers_count] = usage_of(&container->meter);

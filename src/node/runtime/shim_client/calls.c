@@ -13,7 +13,7 @@ struct managed_container *managed_pod_find_container(struct managed_pod *pod, co
 {
     for (size_t i = 0; name != NULL && i < pod->spec.containers_count; i++)
         if (string_equal(pod->spec.containers[i].name, name))
-            return &pod->containers[i];
+            return pod->containers[i];
     return NULL;
 }
 
