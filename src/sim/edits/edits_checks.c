@@ -140,10 +140,12 @@ static bool is_available(const struct sim *sim, const struct edited *workload,
 
 static bool is_within_surge(const struct pod_census *census)
 {
-    /* An ordered StatefulSet scales down only while the pods before the last one are Ready. */
+    /* An ordered StatefulSet scales down only while the pods before the last one are Ready. The
+     * last one also counts if it shields a single replica (docs/adr/0296). */
     const uint32_t first_unready = (uint32_t)__builtin_ctzll(~census->ready_slots);
+    const bool may_shield = census->replicas == 1 && census->pods_count > 2;
     return census->pods_count <= census->replicas + census->bounds.surge ||
-           (census->is_ordered && first_unready + 1 < census->pods_count);
+           (census->is_ordered && first_unready + !may_shield < census->pods_count);
 }
 
 bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)

@@ -61,17 +61,20 @@ struct slot_assignments {
     const struct pod_info *kept;
     /* As in `struct slot_history`, or 0. Only a reconciliation sets them (workload/bases.c). */
     uint64_t base_template, next_template;
+    uint64_t undone_template; /* Of a Pending pod that an undo has left, and that may start. */
     bool base_has_served;
-    bool base_fails;  /* Waiting for a pod of the base is unlikely to help. */
-    bool is_stalled;  /* Its new pod is overdue to serve, and the base could take its place. */
-    uint32_t count;   /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
-    uint32_t running; /* Assignments that are not terminating. */
-    bool old;         /* Some pod has an old template. */
-    bool current;     /* Some pod has the current template and is not terminating. */
-    bool started;     /* Some pod, of any template, has started and is not terminating. */
-    bool serves;      /* Some pod, of any template, is serving. */
-    bool done;        /* A pod of the current template serves. */
-    bool given_up;    /* A scale-down removed the slot. It appears vacant, and is never filled. */
+    bool has_pending;  /* A pod of the current template waits for a node. */
+    bool lacks_repair; /* Its pod of the base does not serve, but a new one could run on no node. */
+    bool base_fails;   /* Waiting for a pod of the base is unlikely to help. */
+    bool is_stalled;   /* Its new pod is overdue to serve, and the base could take its place. */
+    uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
+    uint32_t running;  /* Assignments that are not terminating. */
+    bool old;          /* Some pod has an old template. */
+    bool current;      /* Some pod has the current template and is not terminating. */
+    bool started;      /* Some pod, of any template, has started and is not terminating. */
+    bool serves;       /* Some pod, of any template, is serving. */
+    bool done;         /* A pod of the current template serves. */
+    bool given_up;     /* A scale-down removed the slot. It appears vacant, and is never filled. */
     struct slot_outcome outcome;
 };
 

@@ -15,12 +15,17 @@ static uint64_t unavailable_max(const struct workload_view *workload)
     return count > 0 ? count : 1;
 }
 
-/* An old pod on a node that would get no new one goes last. No other node counts a surge there, so
- * only one of its pods stays. */
-static void decide_misplaced(const struct slot_assignments *slot, bool others_are_updated,
-                             struct slot_action *action)
+/* An old pod on a node that would get no new one goes last, and waits for a replacement that it
+ * already has. No other node counts a surge there, so until then only one of its pods runs. */
+static void decide_misplaced(const struct workload_view *workload, bool may_surge,
+                             bool others_are_updated, struct slot_action *action)
 {
-    if (others_are_updated)
+    const struct slot_assignments *slot = &workload->slots[workload->slots_count];
+    action->surges = may_surge && action->base != 0 && slot->serves &&
+                     (slot->current ? others_are_updated : slot->has_pending);
+    if (action->surges)
+        action->target = workload->spec->template_hash;
+    else if (others_are_updated)
         action->base = 0;
     else if (action->base != 0 && slot->current)
         action->target = 0;
@@ -65,8 +70,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         action->target = action->base == 0 || action->surges ? workload->spec->template_hash : 0;
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
-    decide_misplaced(&workload->slots[workload->slots_count], is_updated,
-                     &actions[workload->slots_count]);
+    decide_misplaced(workload, surge > 0, is_updated, &actions[workload->slots_count]);
     return BOOT_MS_NEVER;
 }
 

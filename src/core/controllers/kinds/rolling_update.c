@@ -102,6 +102,32 @@ static void limit_surge(const struct workload_view *workload, uint32_t surge,
     }
 }
 
+/* As in Kubernetes, a Pending pod outlasts an undo while too many replicas have no node. It moves
+ * to one of their slots, so that it runs only in place of a missing pod. */
+static void keep_undone(const struct workload_view *workload, uint32_t unavailable,
+                        struct slot_action *actions)
+{
+    uint32_t waiting = 0, from = 0, to = 0;
+    uint64_t undone = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        if (slot->base_template != 0 && slot->base_template != workload->spec->template_hash)
+            return;
+        if (slot->has_pending && waiting++ == 0)
+            to = i;
+        if (slot->undone_template != 0 && (undone == 0 || slot->has_pending)) {
+            undone = slot->undone_template;
+            from = i;
+        }
+    }
+    if (undone == 0 || waiting <= unavailable)
+        return;
+    to = workload->slots[from].has_pending ? from : to;
+    actions[from].base = actions[to].base = undone;
+    actions[from].restores = from == to; /* It keeps the Pending pod only until `to` has one. */
+    actions[to].surges = true;
+}
+
 /* Under Recreate, no pod starts while an old one remains, unless a pause keeps that running. */
 static bool waits_for_old(const struct workload_view *workload)
 {
@@ -126,5 +152,7 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_actio
     }
     drop_bases(workload, unavailable, actions);
     limit_surge(workload, surge, actions);
+    if (surge > 0 && !workload->spec->paused)
+        keep_undone(workload, unavailable, actions);
     return BOOT_MS_NEVER;
 }

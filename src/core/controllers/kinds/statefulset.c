@@ -11,6 +11,7 @@
  * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
 #include "src/core/controllers/kinds/controller.h"
 #include "src/core/controllers/state/assignment_order.h"
+#include "store/hlc.h"
 
 /* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000
@@ -44,12 +45,32 @@ static bool fill(const struct workload_view *workload, struct slot_action *actio
     return all_serve;
 }
 
-/* Returns true if a surplus pod is terminating, or is about to. */
+/* Returns true if the rollout would then take the only remaining replica, although its surplus
+ * pod at `last` does not serve. In Kubernetes, the other surplus pods that were created during the
+ * rollout would not serve either, and would block the scale-down (docs/adr/0296). */
+static bool shields_last_replica(const struct workload_view *workload, uint32_t last)
+{
+    const struct model_workload *spec = workload->spec;
+    const struct slot_assignments *failing = &workload->slots[last];
+    if (spec->replicas != 1 || spec->strategy.on_delete || spec->strategy.partition > 0 ||
+        last < spec->first_ordinal || !failing->current ||
+        workload->slots[spec->first_ordinal].done)
+        return false;
+    for (uint32_t i = spec->first_ordinal + 1; i < last; i++) {
+        const struct pod_info *pod = workload->slots[i].kept;
+        if (pod != NULL && pod->template_hash != spec->template_hash &&
+            pod->created_wall_ms > hlc_wall_ms(failing->kept->object_generation))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if a surplus pod is terminating, is about to, or shows that the rollout fails. */
 static bool scale_down(const struct workload_view *workload, bool all_serve,
                        struct slot_action *actions)
 {
     bool in_order = workload->spec->in_order;
-    bool may_stop = all_serve || !in_order, is_stopping = false;
+    bool may_stop = all_serve || !in_order, holds_rollout = false;
     uint32_t first_unhealthy = 0;
     while (first_unhealthy < workload->slots_count &&
            (workload->slots[first_unhealthy].count == 0 || workload->slots[first_unhealthy].serves))
@@ -57,15 +78,17 @@ static bool scale_down(const struct workload_view *workload, bool all_serve,
     for (uint32_t i = workload->slots_count; i > 0; i--) {
         if (wants(workload->spec, i - 1) || workload->slots[i - 1].count == 0)
             continue;
-        bool waits = in_order && !workload->slots[i - 1].serves && first_unhealthy != i - 1;
+        bool waits = in_order && !workload->slots[i - 1].serves &&
+                     (first_unhealthy != i - 1 || shields_last_replica(workload, i - 1));
         if (may_stop && !waits)
             actions[i - 1].stop = "the workload was scaled down";
         const struct pod_info *pod = workload->slots[i - 1].kept;
-        is_stopping |=
+        holds_rollout |=
             pod == NULL || (may_stop && !waits && !pod->awaited && !pod_info_is_finished(pod));
+        holds_rollout |= may_stop && waits && workload->slots[i - 1].current;
         may_stop = may_stop && !in_order;
     }
-    return is_stopping;
+    return holds_rollout;
 }
 
 /* ---- Rollout */
@@ -141,7 +164,7 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
     if (!has_turn && slot->serves)
         has_turn = !rollout->awaits_scale_down &&
                    rollout->missing + rollout->stopping++ < rollout->unavailable_max;
-    else if (!has_turn && may_renew(workload, slot, rollout, action->waits))
+    else if (!has_turn && !slot->lacks_repair && may_renew(workload, slot, rollout, action->waits))
         has_turn = rollout->starting + rollout->renewed++ < rollout->unavailable_max;
     rollout->outdated += base != current && base != 0;
     action->target = has_turn ? current : 0;

@@ -89,7 +89,8 @@ static bool is_needed(const struct pending_pass *pass, const struct model_mirror
         return false;
     const struct slot_action *action = &pass->actions[ordinal];
     const uint64_t hash = mirror->template_hash;
-    if ((hash != action->target && hash != action->base) || (per_node && action->waits))
+    if ((hash != action->target && hash != action->base) ||
+        (per_node && action->waits && !action->surges))
         return false;
     find_record(pass, ordinal, hash, &record);
     if (record.has_pod)

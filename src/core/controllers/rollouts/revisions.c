@@ -39,6 +39,7 @@ struct revision {
 };
 
 struct revisions {
+    const struct control *control;
     const struct store *store;
     const struct model_kind_info *workload;
     const uint8_t *owner_uid;
@@ -228,6 +229,11 @@ static bool revision_has_pods(const struct revisions *revisions, const char *has
     STORE_BRIEFS_FOREACH (pod, revisions->store, .workload_uid = revisions->owner_uid)
         if (string_equal(model_revision_hash(revisions->workload, pod->template_hash, text), hash))
             return true;
+    for (struct pending_pod *pod = pending_from(revisions->control, revisions->owner_uid, 0);
+         pod != NULL; pod = pending_after(pod))
+        if (string_equal(model_revision_hash(revisions->workload, pod->mirror.template_hash, text),
+                         hash))
+            return true;
     return false;
 }
 
@@ -344,6 +350,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     MEM_AUTO struct revisions *revisions = MEM_NEW(struct revisions);
     /* Copy the UID, because the object is valid only until the first write. */
     memcpy(uid, view->object->uid, sizeof(uid));
+    revisions->control = view->control;
     revisions->store = view->store;
     revisions->workload = model_kind_info(spec->kind);
     revisions->owner_uid = uid;

@@ -115,6 +115,7 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
         if (vacancy->is_base && vacancy_is_due(vacancy) &&
             workload->written_wall_ms + (now.boot_ms - vacancy->since_boot_ms) < now.wall_ms &&
             slots[vacancy->ordinal].base_has_served &&
+            slots[vacancy->ordinal].base_template == vacancy->template_hash &&
             workload->slots[vacancy->ordinal].was_assigned)
             workload->base_lost_boot_ms =
                 max_u64(workload->base_lost_boot_ms, vacancy->since_boot_ms);

@@ -260,11 +260,11 @@ static struct pod_profile *profile_load(struct profiling *pass,
     if (id == pass->missing || pass->workload->frozen ||
         workload_must_pause(&ctx, pass->workload, pass->run_bytes_before))
         return NULL;
-    if (!version_of(pass->view, pass->workload,
-                    store_assignment(pass->view->store, pod->node, pod->pod_uid), &version) &&
-        (pod->mutation != 0 ||
-         !version_newest_of(pass->view, pass->workload, pod->object_generation, pod->template_hash,
-                            &version))) {
+    if (pod->mutation != 0
+            ? !version_of(pass->view, pass->workload,
+                          store_assignment(pass->view->store, pod->node, pod->pod_uid), &version)
+            : !version_newest_of(pass->view, pass->workload, pod->object_generation,
+                                 pod->template_hash, &version)) {
         pass->missing = id;
         return NULL;
     }
@@ -299,6 +299,16 @@ static void profile_pod(struct profiling *pass, const struct store_assignment_br
         pass->relabeled = hash64_pair(pass->relabeled, object->hlc) | 1;
 }
 
+/* The rules of an old template say which changes may give its Pending pods a node. */
+static void profile_pending(struct profiling *pass, uint64_t hash)
+{
+    struct pod_profile *profile = profile_in(&pass->workload->profiles, hash, 0);
+    if (profile == NULL)
+        profile = profile_load(pass, &(struct store_assignment_brief){.template_hash = hash});
+    if (profile != NULL)
+        profile->is_used = true;
+}
+
 bool profiles_update(struct control *control, const struct control_view *view,
                      struct control_workload *workload, uint64_t *ret_relabeled)
 {
@@ -312,6 +322,10 @@ bool profiles_update(struct control *control, const struct control_view *view,
             profiles->items[i]->template_hash == workload->stable.template_hash;
     STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = workload->uid)
         profile_pod(&pass, pod);
+    for (struct pending_pod *pod = pending_from(control, workload->uid, 0); pod != NULL;
+         pod = pending_after(pod))
+        if (pod->mirror.template_hash != workload->template_hash)
+            profile_pending(&pass, pod->mirror.template_hash);
     for (size_t i = 0; i < profiles->count; i++)
         pass.has_changed = pass.has_changed || !profiles->items[i]->is_used;
     profiles_note_rules(control, workload);

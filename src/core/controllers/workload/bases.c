@@ -252,6 +252,21 @@ static void inherit_bases(const struct reconcile_context *ctx, struct control_wo
 
 /* ---- Repairs of a StatefulSet */
 
+static bool has_pending_of(const struct reconcile_context *ctx,
+                           const struct control_workload *workload, uint64_t slot, uint64_t hash)
+{
+    const struct pending_pod *pod = pending_in_slot(ctx->control, ctx->view->store, workload, slot);
+    return pod != NULL && pod->mirror.template_hash == hash;
+}
+
+static bool suits_a_node(const struct control_view *view, const struct model_workload *spec)
+{
+    for (size_t i = 0; i < view->members_count; i++)
+        if (place_eligible(spec, view->members[i].record) == PLACE_ELIGIBLE)
+            return true;
+    return false;
+}
+
 static bool has_eligible_node(const struct reconcile_context *ctx,
                               const struct control_workload *workload, uint64_t template_hash)
 {
@@ -259,10 +274,7 @@ static bool has_eligible_node(const struct reconcile_context *ctx,
     if (!version_of_template(ctx->view, workload, template_hash, &version))
         return false;
     ctx->control->run_bytes += parse_cost_bytes(version.body);
-    for (size_t i = 0; i < ctx->view->members_count; i++)
-        if (place_eligible(version.spec, ctx->view->members[i].record) == PLACE_ELIGIBLE)
-            return true;
-    return false;
+    return suits_a_node(ctx->view, version.spec);
 }
 
 /* Returns true if a slot that does not serve has waited long enough for its pod, or else for a node
@@ -279,8 +291,9 @@ static bool has_waited(const struct reconcile_context *ctx, struct control_workl
            workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
 }
 
-/* Sets `base_fails` and `is_stalled`. A broken repair blocks all later slots of an ordered set, so
- * the base gets a second chance. It gets no third, because the repair may only be slow. */
+/* Sets `lacks_repair`, `base_fails` and `is_stalled`. A broken repair blocks all later slots of an
+ * ordered set, so the base gets a second chance. It gets no third, because the repair may only be
+ * slow. */
 static void judge_base(const struct reconcile_context *ctx, struct control_workload *workload,
                        uint32_t ordinal, struct slot_assignments *slot, struct slot_history old)
 {
@@ -291,6 +304,9 @@ static void judge_base(const struct reconcile_context *ctx, struct control_workl
     /* A node that restarted may not have seen the base serve in this slot. */
     const bool has_worked = base.has_served || hash == workload->stable.template_hash ||
                             (old.has_served && hash == old.template_hash);
+    slot->lacks_repair = workload->spec->in_order && !slot->serves && hash != current &&
+                         (runs || has_pending_of(ctx, workload, ordinal, hash)) &&
+                         !suits_a_node(ctx->view, workload->spec);
     if (slot->serves) {
         base.failures_count = 0;
     } else if (!has_worked) {
@@ -337,6 +353,45 @@ static void divide_added(const struct reconcile_context *ctx, struct control_wor
     }
 }
 
+/* ---- Pods that wait for a node */
+
+static bool may_start_undone(const struct reconcile_context *ctx,
+                             const struct control_workload *workload, uint64_t hash)
+{
+    const struct slot_history undone = {
+        .generation = retention_find(ctx->view->store, workload, 0, hash).generation,
+        .template_hash = hash};
+    return !is_superseded(workload, undone) && may_multiply(ctx, workload, hash);
+}
+
+/* Sets `has_pending` and `undone_template`. Only one undone template is considered. */
+static void show_pending(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, struct slot_assignments *slots)
+{
+    uint64_t undone = 0;
+    bool may_start = false;
+    for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
+         pod != NULL && pod->mirror.slot < workload->slots_count; pod = pending_after(pod)) {
+        struct slot_assignments *slot = &slots[pod->mirror.slot];
+        const uint64_t current = workload->template_hash;
+        uint64_t hash = pod->mirror.template_hash;
+        if (pod->started_node != 0 || slot->given_up || slot_count_pods(slot, hash) > 0)
+            continue;
+        slot->has_pending |= hash == current;
+        if (hash == current && slot->kept != NULL &&
+            slot->kept->created_wall_ms > workload->written_wall_ms)
+            hash = slot->kept->template_hash; /* The undone pod has found a node. */
+        if (hash == current || (slot->base_template != 0 && slot->base_template != current))
+            continue;
+        if (undone == 0) {
+            undone = hash;
+            may_start = may_start_undone(ctx, workload, hash);
+        }
+        if (may_start && hash == undone)
+            slot->undone_template = hash;
+    }
+}
+
 /* ---- Entry points */
 
 void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -346,6 +401,9 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
     uint64_t stored_hash = workload->template_hash, missing_hash = 0;
     for (uint32_t i = 0; i < workload->slots_count; i++)
         slot_set_history(workload, i, observe_slot(ctx, workload, i, &slots[i]));
+    if (workload->controller->per_node)
+        slots->has_pending =
+            has_pending_of(ctx, workload, ctx->control->config.node, workload->template_hash);
     if (!workload->controller->keeps_templates)
         return;
     const struct slot_history old = best_old_base(workload);
@@ -374,6 +432,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
         if (workload->controller->has_stable_names)
             judge_base(ctx, workload, i, &slots[i], old);
     }
+    if (!workload->controller->has_stable_names)
+        show_pending(ctx, workload, slots);
 }
 
 void bases_note_actions(const struct reconcile_context *ctx, struct control_workload *workload,

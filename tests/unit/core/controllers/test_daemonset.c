@@ -113,6 +113,29 @@ START_TEST(with_a_surge_no_node_is_without_a_pod)
 }
 END_TEST
 
+START_TEST(a_taint_keeps_a_pod_that_waits_for_its_replacement)
+{
+    static struct wire_taint taint = {.name = {(const uint8_t *)"t", 1},
+                                      .effect = {(const uint8_t *)"NoSchedule", 10}};
+    world_fini(&world);
+    world_init(&world, 1);
+    world.broken[2] = true;
+    world_apply_daemonset(&world, 0, 1, "", SURGE);
+    world_run(&world, 1000);
+    world_apply_daemonset(&world, 0, 2, "", SURGE);
+    world_run(&world, 3000);
+    world.nodes[0].record.taints = &taint;
+    world.nodes[0].record.taints_count = 1;
+    control_members_changed(world.nodes[0].control, 0);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 1);
+    ck_assert_uint_eq(world_count(&world, 2, 0).pods, 1);
+    world_repel(&world, 0);
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, -1, 0).pods, 0);
+}
+END_TEST
+
 START_TEST(a_bad_version_stops_one_pod_and_is_replaced_at_once)
 {
     world.broken[2] = true;
@@ -181,6 +204,7 @@ int main(void)
     tcase_add_test(tcase, every_node_runs_one_pod_including_returning_nodes);
     tcase_add_loop_test(tcase, an_update_respects_max_unavailable, 0, ARRAY_LENGTH(strategies));
     tcase_add_test(tcase, with_a_surge_no_node_is_without_a_pod);
+    tcase_add_test(tcase, a_taint_keeps_a_pod_that_waits_for_its_replacement);
     tcase_add_test(tcase, a_bad_version_stops_one_pod_and_is_replaced_at_once);
     tcase_add_test(tcase, an_ineligible_node_reports_why_and_is_not_replaced);
     tcase_add_test(tcase, a_cordoned_node_keeps_its_pod_and_one_that_leaves_does_not);

@@ -163,6 +163,41 @@ START_TEST(a_stalled_pod_does_not_block_added_replicas)
 }
 END_TEST
 
+/* Without a restored replica, Kubernetes also scales down and updates the last one. */
+START_TEST(restored_replicas_do_not_expose_the_last_one)
+{
+    world_apply_statefulset(&world, 0, 1, 3, "");
+    world_run(&world, 3000);
+    world_apply_statefulset(&world, 0, 2, 3, "");
+    world_run(&world, 3000);
+    if (_i)
+        lose_pods(1);
+    world_run(&world, 10000);
+    world_apply_statefulset(&world, 0, 2, 1, "");
+    world_run(&world, 60000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, _i ? 2 : 0);
+    world_apply_statefulset(&world, 0, 3, 1, "");
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 1);
+}
+END_TEST
+
+START_TEST(a_repair_waits_for_an_eligible_node)
+{
+    world_apply_statefulset(&world, 0, 2, 1, "");
+    world_run(&world, 3000);
+    world_cordon(&world, 0, true);
+    world_cordon(&world, 1, true);
+    world_apply_statefulset(&world, 0, 3, 1, "");
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
+    world_cordon(&world, 1, false);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
+}
+END_TEST
+
 #define HOST_PATH "\"hostPath\":{\"path\":\"/d\"}"
 #define NFS(rest) "\"nfs\":{\"server\":\"s\",\"path\":\"/d\"" rest "}"
 #define READ_ONLY ",\"readOnly\":true"
@@ -221,6 +256,8 @@ int main(void)
     tcase_add_test(tcase, a_stalled_pod_does_not_block_added_replicas);
     tcase_add_loop_test(tcase, a_stalled_pod_stays_if_it_may_have_converted_data, 0,
                         (int)ARRAY_LENGTH(volumes));
+    tcase_add_loop_test(tcase, restored_replicas_do_not_expose_the_last_one, 0, 2);
+    tcase_add_test(tcase, a_repair_waits_for_an_eligible_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -6,10 +6,12 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
+#include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define PEERS       3
@@ -218,6 +220,89 @@ START_TEST(a_gated_pod_waits_for_its_name)
 }
 END_TEST
 
+/* ---- Pending pods in a stuck rollout */
+
+#define BESIDE_B                                                                                   \
+    "'affinity':{'podAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{"               \
+    "'topologyKey':'h','labelSelector':{'matchLabels':{'app':'b'}}}]}},"
+
+static void put_workload(const char *key, const char *kind, const char *fields, const char *pod)
+{
+    char text[1024];
+    TEXT_FORMAT(text,
+                "{'apiVersion':'apps/v1','kind':'%s','metadata':{'name':'w'},'spec':{%s"
+                "'selector':{'matchLabels':{'app':'w'}},'template':{'metadata':{'labels':"
+                "{'app':'w'}}," SPEC("%s") "}}}",
+                kind, fields, pod);
+    put(key, text);
+}
+
+/* Uncordons the node, labels it "h", and sets whether it has a NoSchedule taint. */
+static void open_node(size_t peer, bool is_tainted)
+{
+    struct wire_taint taint = {.name = bytes_of_string("t"),
+                               .effect = bytes_of_string("NoSchedule")};
+    struct wire_label label = {.name = bytes_of_string("h"), .value = bytes_of_string("1")};
+    struct core_member self;
+    buf_auto_t encoded = BUF_INIT;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    struct wire_member record = *self.record;
+    record.unschedulable = false;
+    record.labels = &label;
+    record.labels_count = 1;
+    record.taints = &taint;
+    record.taints_count = is_tainted;
+    wire_member_encode(&record, &encoded);
+    cluster_step(&c, peer,
+                 &(struct event){.kind = EVENT_NODE_METADATA, .payload = bytes_of_buf(&encoded)});
+    run(15000);
+}
+
+START_TEST(an_old_pending_pod_starts_if_its_repair_suits_no_node)
+{
+    const char *key = "statefulsets.apps/default/w";
+    open_node(0, false);
+    put_workload(key, "StatefulSet", "'replicas':2,", BESIDE_B);
+    put_workload(key, "StatefulSet", "'replicas':2,", "'nodeSelector':{'a':'b'},");
+    run(60000);
+    put("pods/default/b", "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'b','labels':"
+                          "{'app':'b'}},'spec':{'containers':[{'name':'c','image':'i'}]}}");
+    ck_assert_uint_eq(c.peers[0].pods_count, 2);
+}
+END_TEST
+
+/* Node 1 suits only the undone template, or both. In case 2, that template is privileged. */
+START_TEST(an_undone_pending_pod_takes_only_room_that_is_left)
+{
+    const char *key = "deployments.apps/default/w",
+               *fields = "'replicas':2,'revisionHistoryLimit':0,";
+    put_workload(key, "Deployment", fields, "");
+    put_workload(key, "Deployment", fields,
+                 _i == 2 ? "'tolerations':[{'key':'t'}],'hostPID':true,"
+                         : "'tolerations':[{'key':'t'}],");
+    put_workload(key, "Deployment", fields, "");
+    open_node(1, _i != 1);
+    ck_assert_uint_eq(c.peers[1].pods_started, _i != 2);
+    const struct store_object object = existing_object(c.peers[0].core, key);
+    json_auto_t *status = core_workload_status(c.peers[0].core, object.uid);
+    ck_assert_int_eq(json_integer_value(json_object_get(status, "replicas")), _i == 0 ? 3 : 2);
+}
+END_TEST
+
+START_TEST(a_taint_keeps_a_daemon_whose_replacement_is_pending)
+{
+    const char *key = "daemonsets.apps/default/w";
+    const char *surge = "'updateStrategy':{'rollingUpdate':{'maxSurge':1,'maxUnavailable':0}},";
+    uint8_t uid[16];
+    open_node(0, false);
+    put_workload(key, "DaemonSet", surge, "'nodeSelector':{'h':'1'},");
+    memcpy(uid, c.peers[0].pods[0].uid, sizeof(uid));
+    put_workload(key, "DaemonSet", surge, "'nodeSelector':{'h':'1'},'hostname':'new',");
+    open_node(0, true);
+    ck_assert(runs(uid));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pending pods");
@@ -227,6 +312,9 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_ends_before_it_is_bound_does_not_run_again);
     tcase_add_test(tcase, a_pod_that_had_gates_does_not_run_again);
     tcase_add_test(tcase, a_gated_pod_waits_for_its_name);
+    tcase_add_test(tcase, an_old_pending_pod_starts_if_its_repair_suits_no_node);
+    tcase_add_loop_test(tcase, an_undone_pending_pod_takes_only_room_that_is_left, 0, 3);
+    tcase_add_test(tcase, a_taint_keeps_a_daemon_whose_replacement_is_pending);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
