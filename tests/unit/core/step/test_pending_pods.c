@@ -303,6 +303,26 @@ START_TEST(a_taint_keeps_a_daemon_whose_replacement_is_pending)
 }
 END_TEST
 
+#define JOB(suspend)                                                                               \
+    "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'w'},'spec':{'suspend':" suspend     \
+    ",'template':{" SPEC(                                                                          \
+        "'restartPolicy':'Never','affinity':{'nodeAffinity':{"                                     \
+        "'preferredDuringSchedulingIgnoredDuringExecution':[{'weight':1,"                          \
+        "'preference':{'matchExpressions':[{'key':'h','operator':'Exists'}]}}]}},") "}}}"
+
+START_TEST(a_resumed_job_prefers_a_node_that_never_saw_its_pods)
+{
+    cluster_kill(&c, 1);
+    put("jobs.batch/default/w", JOB("false"));
+    put("jobs.batch/default/w", JOB("true"));
+    cluster_start(&c, 1);
+    run(15000);
+    open_node(1, false);
+    put("jobs.batch/default/w", JOB("false"));
+    ck_assert_uint_eq(c.peers[1].pods_count, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pending pods");
@@ -315,6 +335,7 @@ int main(void)
     tcase_add_test(tcase, an_old_pending_pod_starts_if_its_repair_suits_no_node);
     tcase_add_loop_test(tcase, an_undone_pending_pod_takes_only_room_that_is_left, 0, 3);
     tcase_add_test(tcase, a_taint_keeps_a_daemon_whose_replacement_is_pending);
+    tcase_add_test(tcase, a_resumed_job_prefers_a_node_that_never_saw_its_pods);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
