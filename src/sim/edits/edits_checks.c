@@ -95,7 +95,7 @@ static bool old_templates_fit(const struct sim *sim, const struct edited *worklo
 struct pod_census {
     uint32_t replicas; /* For a DaemonSet, the nodes that have a pod. */
     uint32_t target, pods_count;
-    uint64_t ready_slots;
+    uint64_t ready_slots, old_slots;
     bool is_ordered, is_paused;
     struct sim_bounds bounds;
 };
@@ -113,6 +113,7 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         census.pods_count++;
         census.ready_slots |= pod->ready && !pod->stopping ? bit_of_slot(pod) : 0;
+        census.old_slots |= edits_version_of(pod->template) != census.target ? bit_of_slot(pod) : 0;
         census.replicas += workload->kind == EDITED_DAEMONSET && node != last;
         last = node;
     }
@@ -141,9 +142,10 @@ static bool is_available(const struct sim *sim, const struct edited *workload,
 static bool is_within_surge(const struct pod_census *census)
 {
     /* An ordered StatefulSet scales down only while the pods before the last one are Ready. The
-     * last one also counts if it shields a single replica (docs/adr/0296). */
+     * last one also counts if it is a new pod that shields a single old replica (docs/adr/0296). */
     const uint32_t first_unready = (uint32_t)__builtin_ctzll(~census->ready_slots);
-    const bool may_shield = census->replicas == 1 && census->pods_count > 2;
+    const bool may_shield = census->replicas == 1 && (census->old_slots & 1) != 0 &&
+                            census->old_slots > 1 && (census->old_slots >> first_unready) == 0;
     return census->pods_count <= census->replicas + census->bounds.surge ||
            (census->is_ordered && first_unready + !may_shield < census->pods_count);
 }
