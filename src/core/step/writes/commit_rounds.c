@@ -93,12 +93,23 @@ void commit_begin_handover(struct core *core, struct commit *commit)
     update_waiting(core, commit);
 }
 
+/* A coordinator that lacks the origin's version of the companion rejects the proposal only until
+ * that version arrives, so it may accept another transmission (7). */
+static bool is_provisional(const struct commit *commit, const struct wire_commit_result *result)
+{
+    return result->verdict == WIRE_COMMIT_VERDICT_REJECTED && commit->sends_count > 1 &&
+           result->has_companion && !result->companion.deleted &&
+           result->companion.version.hlc < commit->request.companion_hlc;
+}
+
 void commit_take_result(struct core *core, struct commit *commit,
                         const struct wire_commit_result *result)
 {
     ASSERT(commit->round == result->round && commit->phase < COMMIT_DECIDED);
     const unsigned int position = coordinator_position(&commit->list, result->responder);
     if (commit->phase == COMMIT_PROPOSING) {
+        if (is_provisional(commit, result))
+            return;
         /* The target may have passed the proposal on to the node that it considers first. */
         commit->verdict = result->verdict;
         commit->responder = result->responder;

@@ -47,13 +47,15 @@ int precedence_compare(const struct version *a, const struct version *b)
 }
 
 /* An origin that gives up on its coordinator stores the proposal with the precedence of its parent.
- * The coordinator's copy must not overrule the writes that followed it there. */
+ * The coordinator's copy must not overrule the writes that followed it there. A reissue counts as
+ * its original, because the origin may reissue an earlier write while it waits for the verdict. */
 static bool is_continued_by(const struct version *version, const struct version *later)
 {
-    const struct wire_version proposal = version->view.version;
+    const struct wire_version proposal = version->view.version,
+                              written = object_version_original(later);
     return later->precedence < version->precedence &&
            memcmp(version->view.uid, later->view.uid, 16) == 0 &&
-           (later->view.version.node == proposal.node ||
+           ((written.node == proposal.node && written.hlc >= proposal.hlc) ||
             object_stamp_compare(object_version_parent(later), proposal) == 0);
 }
 

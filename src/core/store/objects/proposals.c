@@ -39,9 +39,9 @@ bool store_may_overrule(const struct store *store, const char *key, const uint8_
         return false;
     if (newest->precedence == precedence)
         return precedence != 0 && newest->is_reissue;
-    /* A version never overrules a later one by its own writer (see `precedence_overrules`). */
-    const bool is_own =
-        newest->view.version.node == store->config.node && memcmp(newest->view.uid, uid, 16) == 0;
+    /* A version never overrules a later write of its own node (see `precedence_overrules`). */
+    const bool is_own = !newest->is_reissue && newest->view.version.node == store->config.node &&
+                        memcmp(newest->view.uid, uid, 16) == 0;
     return newest->precedence < precedence && !is_own;
 }
 

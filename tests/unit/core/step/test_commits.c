@@ -328,6 +328,29 @@ START_TEST(the_outcome_is_unknown_if_the_companion_wins_during_a_failover)
 }
 END_TEST
 
+/* The coordinator rejects the first transmission because it lacks the origin's status, and accepts
+ * a later one. The status changes again before the two verdicts arrive. */
+START_TEST(a_late_rejection_does_not_hide_an_accepted_retransmission)
+{
+    create();
+    ck_assert_int_eq(await(swap_pair(a, true), 20), ERROR_NONE);
+    cluster_agree(&c, 1000);
+    isolate(a, true);
+    cluster_write(&c, a, CORE_APPLY, STATUS_KEY, "{\"n\":2}", CORE_ACK_LOCAL, 0);
+    isolate(a, false);
+    const uint64_t request = swap_pair(a, false), begin_ms = c.now_ms;
+    while (version_at(first) == version_at(a) && c.now_ms < begin_ms + 200) {
+        for (size_t i = 0; i < c.packets_count; i++)
+            c.packets[i].due_ms += c.packets[i].to == a;
+        cluster_run(&c, 1);
+    }
+    ck_assert_uint_ge(c.now_ms, begin_ms + 40);
+    expect_body(first, "{\"n\":1}");
+    cluster_write(&c, a, CORE_APPLY, STATUS_KEY, "{\"n\":3}", CORE_ACK_LOCAL, 0);
+    ck_assert_int_eq(await(request, 300), ERROR_NONE);
+}
+END_TEST
+
 /* ---- Fallbacks and limits */
 
 /* The coordinator is slow for 1 s, and has accepted a write that the origin has not seen. */
@@ -534,6 +557,33 @@ START_TEST(a_write_that_can_still_prevail_is_not_a_conflict)
     const enum error_code code = await(request, 6000);
     heal_and_expect(first, "{\"n\":1}");
     ck_assert_int_eq(code, _i == 0 ? ERROR_NONE : ERROR_TIMEOUT);
+}
+END_TEST
+
+/* An outdated version with a later clock makes the origin reissue the base of a proposal that the
+ * coordinator has accepted. In run 1, another client has already built on that proposal. */
+START_TEST(an_origin_that_reissues_the_base_keeps_its_write)
+{
+    create();
+    isolate(b, true);
+    (void)swap(a, "{\"n\":0}");
+    cluster_run(&c, 5);
+    c.cut[first][a] = true;
+    const uint64_t base_hlc = version_at(a), request = swap(a, "{\"n\":1}");
+    cluster_run(&c, 5);
+    expect_body(first, "{\"n\":1}");
+    isolate(first, true);
+    if (_i == 1)
+        cluster_write(&c, first, CORE_APPLY, KEY, "{\"n\":2}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, b, CORE_APPLY, KEY, "{\"n\":-1}", CORE_ACK_LOCAL, 0);
+    c.cut[b][a] = false;
+    for (int i = 0; i < 200 && version_at(a) == base_hlc; i++)
+        cluster_run(&c, 1);
+    ck_assert_uint_gt(version_at(a), version_at(first));
+    expect_body(a, "{\"n\":0}");
+    c.cut[a][b] = false;
+    heal_and_expect(first, _i == 1 ? "{\"n\":2}" : "{\"n\":1}");
+    ck_assert_int_eq(await(request, 1000), ERROR_NONE);
 }
 END_TEST
 
@@ -958,6 +1008,7 @@ int main(void)
     tcase_add_test(tcase, a_new_coordinator_fetches_the_companion_too);
     tcase_add_test(tcase, a_companion_that_wins_during_a_fetch_is_a_conflict);
     tcase_add_test(tcase, the_outcome_is_unknown_if_the_companion_wins_during_a_failover);
+    tcase_add_test(tcase, a_late_rejection_does_not_hide_an_accepted_retransmission);
     tcase_add_test(tcase, a_plain_apply_does_not_bypass_a_slow_coordinator);
     tcase_add_test(tcase, a_plain_apply_outlasts_its_coordinator);
     tcase_add_test(tcase, a_third_node_relays_around_a_broken_link);
@@ -969,6 +1020,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_applies_of_a_minority_lose, 0, 4);
     tcase_add_test(tcase, the_majority_wins_before_the_verdict);
     tcase_add_loop_test(tcase, a_write_that_can_still_prevail_is_not_a_conflict, 0, 3);
+    tcase_add_loop_test(tcase, an_origin_that_reissues_the_base_keeps_its_write, 0, 2);
     tcase_add_loop_test(tcase, an_apply_does_not_bypass_a_coordinator_that_is_back, 0, 10);
     tcase_add_test(tcase, a_deletion_before_the_verdict_is_not_stored);
     tcase_add_loop_test(tcase, a_stranded_deletion_undoes_no_later_write, 0, 4);
