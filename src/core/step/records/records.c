@@ -1,6 +1,8 @@
 /* Propagates changes of the store, and applies the records that peers send. */
 #include <string.h>
 
+#include "base/bytes.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/changes.h"
 #include "controllers/finished.h"
@@ -298,9 +300,20 @@ static bool is_from_unknown_node(const struct core *core, const struct wire_mess
            (!member_find(core->members, node, &view) || view.record->generation < generation);
 }
 
-/* A status raises the resourceVersion of its object only if it is the newer of the two. One that
- * arrives late is reissued, or a client that has not read it could replace it. */
-static void touch_late_status(struct core *core, const struct store_object *status)
+/* Returns true if `record` has replaced other content of the same millisecond without having seen
+ * it. */
+static bool replaces_in_same_ms(const struct wire_object *record, const struct store_change *change)
+{
+    const struct store_object *before = change->before, *after = change->object;
+    return before != NULL && after != NULL && record->parent.hlc != before->version.hlc &&
+           hlc_wall_ms(before->version.hlc) == hlc_wall_ms(after->version.hlc) &&
+           !bytes_equal(before->body, after->body);
+}
+
+/* A status raises the resourceVersion of its object only if it is newer than the object, and is not
+ * tied with the previous status. Any other is reissued, or a client that has not read it could
+ * replace it. */
+static void touch_late_status(struct core *core, const struct store_object *status, bool is_tied)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], subject_key[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_change change;
@@ -309,13 +322,14 @@ static void touch_late_status(struct core *core, const struct store_object *stat
         !model_status_subject(status->body, subject_key))
         return;
     const struct store_object *subject = store_object(core->store, subject_key);
-    if (subject == NULL || subject->version.hlc < status->version.hlc ||
+    if (subject == NULL || (subject->version.hlc < status->version.hlc && !is_tied) ||
         !model_status_key_of(subject_key, subject->uid, key) || !string_equal(key, status->key))
         return;
+    const uint64_t newest_hlc = max_u64(subject->version.hlc, status->version.hlc);
     const struct store_request touch = {.verb = STORE_REPLACE,
                                         .key = key,
                                         .body = status->body,
-                                        .touch_wall_ms = hlc_wall_ms(subject->version.hlc) + 1};
+                                        .touch_wall_ms = hlc_wall_ms(newest_hlc) + 1};
     if (store_write(core->store, core->now, &touch, &change, &error) == 0)
         record_changed(core, &change);
 }
@@ -332,6 +346,8 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         pods_assignment_arrives(core, message->as.assignment.node, &message->as.assignment);
     enum store_verdict verdict =
         store_apply(core->store, core->now, STORE_REMOTE, message, &change);
+    const bool is_tied = message->type == WIRE_MESSAGE_OBJECT && change.visible &&
+                         replaces_in_same_ms(&message->as.object, &change);
     if ((change.response || (message == &copy && change.spread)) && response != NULL)
         store_put_record(core->store, &change, response);
     if (verdict == STORE_LIMIT || verdict == STORE_INVALID || verdict == STORE_AHEAD)
@@ -353,7 +369,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
     if (verdict == STORE_FOREIGN_OWN && core->adoption_done)
         refute(core, message);
     if (change.visible && change.object != NULL)
-        touch_late_status(core, change.object);
+        touch_late_status(core, change.object, is_tied);
     bool holds = verdict == STORE_NEW || verdict == STORE_REPLACED || verdict == STORE_DUPLICATE;
     return holds ? change.key_hash : 0;
 }

@@ -9,9 +9,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "shoal/majority.h"
 #include "shoal/quotas.h"
+#include "store/hlc.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -348,6 +350,21 @@ START_TEST(a_late_rejection_does_not_hide_an_accepted_retransmission)
     expect_body(first, "{\"n\":1}");
     cluster_write(&c, a, CORE_APPLY, STATUS_KEY, "{\"n\":3}", CORE_ACK_LOCAL, 0);
     ck_assert_int_eq(await(request, 300), ERROR_NONE);
+}
+END_TEST
+
+/* A client that has read the losing status must not meet the precondition of the other. */
+START_TEST(a_concurrent_status_of_the_same_millisecond_gets_a_later_one)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    create();
+    ck_assert(model_status_key_of(KEY, existing_object(c.peers[a].core, KEY).uid, key));
+    cluster_write(&c, a, CORE_APPLY, key, "{\"n\":1,\"object\":\"" KEY "\"}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, b, CORE_APPLY, key, "{\"n\":2,\"object\":\"" KEY "\"}", CORE_ACK_LOCAL, 0);
+    const uint64_t read_ms = hlc_wall_ms(version_of(a, key));
+    ck_assert_uint_eq(hlc_wall_ms(version_of(b, key)), read_ms);
+    cluster_agree(&c, 1000);
+    ck_assert_uint_gt(hlc_wall_ms(version_of(a, key)), read_ms);
 }
 END_TEST
 
@@ -1009,6 +1026,7 @@ int main(void)
     tcase_add_test(tcase, a_companion_that_wins_during_a_fetch_is_a_conflict);
     tcase_add_test(tcase, the_outcome_is_unknown_if_the_companion_wins_during_a_failover);
     tcase_add_test(tcase, a_late_rejection_does_not_hide_an_accepted_retransmission);
+    tcase_add_test(tcase, a_concurrent_status_of_the_same_millisecond_gets_a_later_one);
     tcase_add_test(tcase, a_plain_apply_does_not_bypass_a_slow_coordinator);
     tcase_add_test(tcase, a_plain_apply_outlasts_its_coordinator);
     tcase_add_test(tcase, a_third_node_relays_around_a_broken_link);
