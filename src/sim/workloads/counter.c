@@ -1,7 +1,8 @@
 /* Invariant 49: of the conditional writes with one base, exactly one wins while nodes agree on who
  * is alive. Clients on several nodes read a counter from their own node and write back the next
  * value, on the condition that its version is unchanged. Meanwhile one node fails and returns, or
- * the network is partitioned. */
+ * the network is partitioned. With an even seed, the counter is the sum of an object and its
+ * status. Each version names its write, so that a client notices if it reads a rejected one. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "shoal/volume_moves.h"
 #include "src/sim/sim_internal.h"
@@ -18,21 +20,32 @@
 #define PREFIX      "{\"data\":{\"n\":\""
 #define CLIENTS_MAX 4
 #define VALUES_MAX  8192
+#define WRITES_MAX  65536
 /* A client pauses for up to this long between increments. */
-#define PAUSE_MS_MAX 30
-#define TICK_MS      2
+#define PAUSE_MS_MAX        30
+#define STATUS_PAUSE_MS_MAX 4
+#define TICK_MS             2
+/* Nodes stall briefly, as on a busy host, so that statuses arrive late and are reissued. */
+#define STALL_PPM    30000
+#define STALL_MS_MAX 50
 /* Each phase runs for at least PHASE_MS, and until every client has had an increment accepted. */
 #define PHASE_MS     300
 #define PHASE_MS_MAX 20000
+/* The healthy phases of a counter with a status, whose races are rare. */
+#define STATUS_PHASES_COUNT 8
+#define STATUS_NODES_MAX    5
 /* Longer than any request can wait for its coordinator. */
 #define REPLY_MS_MAX 25000
 
 enum fault { FAULT_CRASH, FAULT_RESTART, FAULT_POWER, FAULT_STALL, FAULT_PARTITION, FAULTS_COUNT };
 
+enum write_fact { WRITE_READ = 1, WRITE_REJECTED = 2 };
+
 struct client {
     struct sim_node *node;
     uint64_t request; /* 0 while the client pauses. */
-    uint64_t incarnation, value, next_ms;
+    uint64_t incarnation, value, write, next_ms;
+    bool is_status;
     bool has_won; /* In the current phase. */
 };
 
@@ -40,45 +53,85 @@ struct sim_counter {
     struct prng prng;
     struct client clients[CLIENTS_MAX];
     size_t clients_count;
-    bool is_stopping;
+    bool has_status, is_stopping;
     /* Some node has considered a running node dead, so the guarantee does not apply. */
     bool disagreed;
     const struct sim_node *victim; /* The node that was stopped on purpose. */
-    uint64_t accepted_count, doubtful_count, highest;
-    uint64_t repeated; /* A value that was acknowledged twice, or 0. */
-    bool accepted[VALUES_MAX];
+    uint64_t accepted_count, doubtful_count, highest[2];
+    uint64_t repeated;            /* A value that was acknowledged twice, or 0. */
+    bool accepted[2][VALUES_MAX]; /* The values of the object and of its status. */
+    uint8_t writes[WRITES_MAX];   /* Sets of `enum write_fact`, from index 1. */
+    uint64_t writes_count;
+    uint64_t misreported; /* A write that was both rejected and read, or 0. */
 };
 
-static bool read_counter(const struct sim_node *node, uint64_t *ret_hlc, uint64_t *ret_value)
+/* The object or its status. */
+struct part {
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t hlc, value;
+};
+
+/* Only a failed coordinator may have shown a write that is then rejected. */
+static void note_write(struct sim *sim, uint64_t write, enum write_fact fact)
 {
-    char text[64];
-    const struct store_object *object = core_get(node->core, KEY);
+    struct sim_counter *counter = sim->counter;
+    counter->writes[write] |= (uint8_t)fact;
+    if (counter->writes[write] == (WRITE_READ | WRITE_REJECTED) && counter->victim == NULL)
+        counter->misreported = write;
+}
+
+static const struct store_object *read_part(struct sim *sim, const struct sim_node *node,
+                                            struct part *part)
+{
+    char text[128], *end;
+    const struct store_object *object = core_get(node->core, part->key);
     if (object == NULL)
-        return false;
-    *ret_hlc = object->version.hlc;
+        return NULL;
+    part->hlc = object->version.hlc;
     TEXT_FORMAT(text, "%.*s", (int)object->body.size_bytes, (const char *)object->body.data);
-    *ret_value = strtoull(text + strlen(PREFIX), NULL, 10);
-    return true;
+    part->value = strtoull(text + strlen(PREFIX), &end, 10);
+    note_write(sim, strtoull(end, NULL, 10), WRITE_READ);
+    return object;
+}
+
+static uint64_t read_counter(struct sim *sim, const struct sim_node *node,
+                             struct part ret_parts[static 2])
+{
+    ret_parts[0] = (struct part){.key = KEY};
+    ret_parts[1] = (struct part){.hlc = 0};
+    const struct store_object *object = read_part(sim, node, &ret_parts[0]);
+    if (object != NULL && model_status_key_of(KEY, object->uid, ret_parts[1].key))
+        (void)read_part(sim, node, &ret_parts[1]);
+    return ret_parts[0].value + ret_parts[1].value;
 }
 
 /* Creates the counter with the value 1 if the client's node does not have it. */
 static void increment(struct sim *sim, struct client *client)
 {
-    char body[64];
-    uint64_t hlc = 0, value = 0;
-    bool exists = read_counter(client->node, &hlc, &value);
-    if (value + 1 >= VALUES_MAX)
+    struct sim_counter *counter = sim->counter;
+    char body[128];
+    struct part parts[2];
+    if (read_counter(sim, client->node, parts) + 1 >= VALUES_MAX ||
+        counter->writes_count + 1 >= WRITES_MAX)
         return;
-    client->value = value + 1;
+    const bool exists = parts[0].hlc != 0, is_pair = exists && counter->has_status;
+    const bool is_status = is_pair && prng_below(&counter->prng, 2) == 0;
+    const struct part *own = &parts[is_status], *other = &parts[!is_status];
+    client->is_status = is_status;
+    client->value = own->value + 1;
+    client->write = ++counter->writes_count;
     client->request = sim->requests + 1;
     client->incarnation = client->node->incarnation;
-    int length = snprintf(body, sizeof(body), PREFIX "%" PRIu64 "\"}}", client->value);
+    TEXT_FORMAT(body, PREFIX "%" PRIu64 " %" PRIu64 "\"}%s}", client->value, client->write,
+                is_status ? ",\"object\":\"" KEY "\"" : "");
     request_send(
         sim, client->node,
-        (struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
-                              .key = KEY,
-                              .body = {(const uint8_t *)body, (size_t)length},
-                              .precondition_hlc = hlc,
+        (struct core_request){.verb = own->hlc != 0 ? CORE_REPLACE : CORE_CREATE,
+                              .key = own->key,
+                              .body = {(const uint8_t *)body, strlen(body)},
+                              .precondition_hlc = own->hlc,
+                              .companion_key = is_pair ? other->key : NULL,
+                              .companion_hlc = other->hlc,
                               /* The API's default, or an explicit level. */
                               .ack = client->value % 2 == 0 ? CORE_ACK_SHOWN : CORE_ACK_LOCAL,
                               .ack_timeout_ms = 100,
@@ -92,19 +145,23 @@ bool counter_reply(struct sim *sim, const struct effect *effect)
         struct client *client = &counter->clients[i];
         if (client->request != effect->request)
             continue;
-        sim_trace(sim, "m%u writes %" PRIu64 " to the counter: %s", client->node->index,
-                  client->value, error_code_name(effect->code));
+        sim_trace(sim, "m%u writes %" PRIu64 " to the counter (write %" PRIu64 "): %s",
+                  client->node->index, client->value, client->write, error_code_name(effect->code));
         client->request = 0;
-        client->next_ms = sim->now_ms + prng_below(&counter->prng, PAUSE_MS_MAX);
+        client->next_ms =
+            sim->now_ms +
+            prng_below(&counter->prng, counter->has_status ? STATUS_PAUSE_MS_MAX : PAUSE_MS_MAX);
         counter->doubtful_count += effect->code == ERROR_TIMEOUT;
+        if (effect->code != ERROR_NONE && effect->code != ERROR_TIMEOUT)
+            note_write(sim, client->write, WRITE_REJECTED);
         if (effect->code != ERROR_NONE)
             return true;
-        if (counter->accepted[client->value])
+        if (counter->accepted[client->is_status][client->value])
             counter->repeated = client->value;
-        counter->accepted[client->value] = client->has_won = true;
+        counter->accepted[client->is_status][client->value] = client->has_won = true;
         counter->accepted_count++;
-        if (client->value > counter->highest)
-            counter->highest = client->value;
+        if (client->value > counter->highest[client->is_status])
+            counter->highest[client->is_status] = client->value;
         return true;
     }
     return false;
@@ -141,6 +198,8 @@ static bool tick(struct sim *sim)
         if (client->request == 0 && !counter->is_stopping && !client->node->stalled &&
             sim->now_ms >= client->next_ms)
             increment(sim, client);
+        if (counter->has_status && prng_chance_ppm(&counter->prng, STALL_PPM))
+            fault_stall(sim, client->node, prng_between(&counter->prng, 1, STALL_MS_MAX));
         const bool is_rejected = is_in_minority(sim, client->node);
         done =
             done && (counter->is_stopping ? client->request == 0 : client->has_won || is_rejected);
@@ -196,18 +255,23 @@ static void run_fault(struct sim *sim, enum fault fault)
 static void check_result(struct sim *sim)
 {
     const struct sim_counter *counter = sim->counter;
-    uint64_t hlc = 0, value = 0;
-    (void)read_counter(&sim->nodes[0], &hlc, &value);
+    struct part parts[2];
+    const uint64_t value = read_counter(sim, &sim->nodes[0], parts);
     sim_trace(sim,
               "the counter is %" PRIu64 " after %" PRIu64 " increments, %" PRIu64 " in doubt%s",
               value, counter->accepted_count, counter->doubtful_count,
               counter->disagreed ? ", with disagreement" : "");
     if (counter->disagreed)
         return;
-    if (counter->repeated != 0)
+    if (counter->misreported != 0)
+        sim_break(sim,
+                  "invariant 49: write %" PRIu64 " of the counter was rejected, but took effect",
+                  counter->misreported);
+    else if (counter->repeated != 0)
         sim_break(sim, "invariant 49: two clients both raised the counter to %" PRIu64,
                   counter->repeated);
-    else if (value < counter->highest || value > counter->accepted_count + counter->doubtful_count)
+    else if (value < counter->highest[0] + counter->highest[1] ||
+             value > counter->accepted_count + counter->doubtful_count)
         sim_break(sim,
                   "invariant 49: the counter is %" PRIu64 " after %" PRIu64
                   " acknowledged increments and %" PRIu64 " in doubt",
@@ -225,13 +289,20 @@ void check_counter(struct sim *sim)
     counter->clients_count = sim->options.nodes < CLIENTS_MAX ? sim->options.nodes : CLIENTS_MAX;
     for (size_t i = 0; i < counter->clients_count; i++)
         counter->clients[i].node = &sim->nodes[(first + i) % sim->options.nodes];
+    counter->has_status = sim->options.seed % 2 == 0 && sim->options.nodes <= STATUS_NODES_MAX;
+    /* A status has no history, so its writes rely on the replay window (proto/envelope.md 3.5). */
+    const uint32_t duplicate_ppm = sim->mix.duplicate_ppm;
+    if (counter->has_status)
+        sim->mix.duplicate_ppm = 0;
     sim->loss_ppm = (uint32_t)prng_below(&counter->prng, 30000);
-    run_phase(sim, PHASE_MS_MAX, "in a healthy cluster");
+    for (int i = counter->has_status ? STATUS_PHASES_COUNT : 1; i > 0 && !sim->result->broken; i--)
+        run_phase(sim, PHASE_MS_MAX, "in a healthy cluster");
     if (!sim->result->broken)
         run_fault(sim, (enum fault)prng_below(&counter->prng, FAULTS_COUNT));
     counter->is_stopping = true;
     run_phase(sim, REPLY_MS_MAX, "at the end");
     sim->loss_ppm = sim->options.loss_ppm;
+    sim->mix.duplicate_ppm = duplicate_ppm;
     if (sim_await_quiet(sim, "after the counter was incremented"))
         check_result(sim);
     sim->counter = NULL;
