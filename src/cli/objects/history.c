@@ -66,7 +66,8 @@ const struct cli_command command_history = {
     .description =
         "Lists up to ten earlier versions that the agent remembers. Replaced means that the next\n"
         "writer had seen the version. ConflictLost means that a concurrent write on another node\n"
-        "won; use -o json to recover the lost content. Only workloads keep replaced versions.",
+        "won; use -o json to recover the lost content. Only workloads and small ConfigMaps,\n"
+        "Services, Ingresses and NetworkPolicies keep replaced versions.",
     .examples = "shoal admin history deployment web\n"
                 "shoal admin history deploy/web -o json",
     .options = options,

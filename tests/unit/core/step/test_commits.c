@@ -1005,6 +1005,19 @@ START_TEST(only_permits_stay_in_the_history_of_a_job)
 }
 END_TEST
 
+START_TEST(the_history_has_small_configmaps_but_no_secrets)
+{
+    const char *key = _i == 0 ? "configmaps/default/h" : "secrets/default/h";
+    buf_auto_t large = BUF_INIT, history = BUF_INIT;
+    buf_printf(&large, "{\"n\":\"%5000d\"}", 0);
+    const char *const bodies[] = {"{\"n\":1}", buf_text(&large), "{\"n\":2}", "{}"};
+    for (size_t i = 0; i < ARRAY_LENGTH(bodies); i++)
+        cluster_write(&c, a, CORE_APPLY, key, bodies[i], CORE_ACK_LOCAL, 0);
+    core_each_version(c.peers[a].core, key, append_body, &history);
+    ck_assert_str_eq(buf_text(&history), _i == 0 ? "{\"n\":2}{\"n\":1}" : "");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/commits");
@@ -1061,6 +1074,7 @@ int main(void)
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);
     tcase_add_loop_test(tcase, a_new_minority_completes_no_write_that_needs_a_quorum, 0, 8);
     tcase_add_test(tcase, only_permits_stay_in_the_history_of_a_job);
+    tcase_add_loop_test(tcase, the_history_has_small_configmaps_but_no_secrets, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
