@@ -48,6 +48,12 @@ static bool has_smaller_share(const struct queue_view *view, const struct queued
     return runs_job && most < least;
 }
 
+static bool is_lost_replica(const struct queued *workload)
+{
+    return !workload->is_job && workload->is_calm &&
+           workload->assigned_slots == (1u << workload->slots_count) - 1;
+}
+
 /* Returns true if `a` is certainly earlier in the queue. Tickets are not in the store, but a pod of
  * one unit never needs one. */
 static bool precedes(const struct queue_view *view, const struct queued *a, const struct queued *b)
@@ -56,7 +62,7 @@ static bool precedes(const struct queue_view *view, const struct queued *a, cons
         return a->priority > b->priority;
     if (a == b || ((!b->is_job || b->is_gang) && b->assigned_slots != 0))
         return false;
-    if (!a->is_job && a->is_calm && a->assigned_slots == (1u << a->slots_count) - 1)
+    if (is_lost_replica(a))
         return true;
     if (!share_namespace(a, b))
         return b->units == 1 && !b->is_gang && has_smaller_share(view, a, b);
@@ -92,16 +98,37 @@ static bool displaces_head(struct queue_view *view, const struct view_entry *hea
     return did_fit && !view_fits(view, head, VIEW_REPORTED);
 }
 
+/* The view is from the end of the step. Of the ranks that another node has offered together, only
+ * the first needs room beside older pods, because the gang has then begun. Returns the units of the
+ * others. A node that proposes the gang itself must have had places for all. */
+static int32_t later_rank_units(const struct sim_node *node, const struct queued *taker)
+{
+    const struct store_object *stored = core_get(node->core, taker->key);
+    uint32_t count = 0;
+    if (!taker->is_gang || taker->assigned_slots != 0 || stored == NULL ||
+        stored->version.node == node->node_id)
+        return 0;
+    STORE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), .workload_uid = taker->uid)
+        count += pod->node == node->node_id;
+    return count > 1 ? (int32_t)((count - 1) * taker->units) : 0;
+}
+
 static void check_order(struct sim *sim, const struct sim_node *node, const struct queued *taker)
 {
     MEM_AUTO struct queue_view *view = view_read(sim, node);
     struct view_node *here = &view->nodes[node->index];
-    VIEW_FOREACH (entry, view)
+    const int32_t reported = here->reported, later_units = later_rank_units(node, taker);
+    VIEW_FOREACH (entry, view) {
+        /* A gang that has begun still comes after higher priorities and lost replicas. */
+        const bool is_overtaken =
+            entry->workload->priority == taker->priority && !is_lost_replica(entry->workload);
+        here->reported = reported + (is_overtaken ? later_units : 0);
         if (entry->waits && view_allows(here, entry->workload) &&
             precedes(view, entry->workload, taker) &&
             (lacks_place(view, entry->workload, taker) || displaces_head(view, entry, taker, here)))
             sim_break(sim, "invariant 263: m%u gives %s a place for which %s was due", node->index,
                       taker->key, entry->workload->key);
+    }
 }
 
 /* A node decides on a start when it creates the assignment. */
