@@ -149,6 +149,16 @@ uint64_t changes_client(const struct api_request *request)
                   hash64(buf_text(program), program->size_bytes, 0));
 }
 
+void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,
+                   struct presented item)
+{
+    if (!model_kind_is_workload(kind) || kind->standalone)
+        return;
+    struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
+    if (object != NULL && object->revision < presented_revision(item))
+        object->revision = presented_revision(item);
+}
+
 void changes_served(struct api_request *request, const struct model_kind_info *kind,
                     struct presented item)
 {
@@ -157,6 +167,8 @@ void changes_served(struct api_request *request, const struct model_kind_info *k
     const char *key = presented_key(kind, item, text);
     uint64_t revision = presented_revision(item);
     changes_render(api, note_find(api->changes, key));
+    if (request->method == HTTP1_GET)
+        changes_shown(api, kind, key, item);
     const struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
     struct change *change = object != NULL ? object->latest : NULL;
     while (change != NULL && (change->type == CHANGE_DELETED || change->own_revision > revision))

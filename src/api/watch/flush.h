@@ -26,5 +26,10 @@ uint64_t changes_client(const struct api_request *request);
  * from its version. */
 void changes_served(struct api_request *request, const struct model_kind_info *kind,
                     struct presented item);
+/* Makes the next event of an object that a client has read have a higher revision. A workload's
+ * revision can rise without a report, as when a pod that this node never saw is released. No report
+ * of `key` may be waiting. */
+void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,
+                   struct presented item);
 
 #endif

@@ -95,6 +95,7 @@ static bool visit_logged(void *context, struct presented item)
         presented_release(item);
         return false;
     }
+    changes_shown(slice->api, slice->path->kind, key, item);
     return pass_selected(slice, key, item);
 }
 

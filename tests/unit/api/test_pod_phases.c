@@ -399,9 +399,8 @@ static void announce(struct wire_assignment *assignment, enum wire_assignment_st
     deliver(&record);
 }
 
-/* Adds a peer, after which writes through the API may wait for it. `own` becomes the assignment of
- * the Deployment's pod, and `remote` the same on the peer. */
-static void given_peer(void)
+/* `own` becomes the assignment of the Deployment's pod, and `remote` the same on the peer. */
+static void copy_assignment(void)
 {
     const struct wire_assignment *stored = core_assignment_of_pod(rig.core, runtime_uid);
     own = (struct wire_assignment){.slot = stored->slot,
@@ -416,6 +415,12 @@ static void given_peer(void)
     memcpy(own.pod_uid, runtime_uid, sizeof(runtime_uid));
     remote = own;
     remote.node = PEER_NODE;
+}
+
+/* Adds a peer, after which requests may wait for it. */
+static void given_peer(void)
+{
+    copy_assignment();
     peer_starts(1);
 }
 
@@ -610,6 +615,35 @@ START_TEST(a_pod_that_arrives_together_with_its_mirror_is_added)
 }
 END_TEST
 
+/* The release of an unknown pod raises the workload's revision, and an older record does not. */
+START_TEST(a_late_pod_gives_its_workload_a_revision_that_no_client_has_read)
+{
+    given_running(DEPLOYED);
+    copy_assignment();
+    remote.pod_uid[0] ^= 1;
+    remote.pod_name = bytes_of_string(PEER_POD);
+    rig_hang_up(&watch);
+    watcher_open(&rig, &watch, DEPLOYMENTS, "", "");
+    rig_turn(&rig, 100);
+    remote.slot.ordinal = 1;
+    announce(&remote, WIRE_ASSIGNMENT_STATE_STARTING, WIRE_POD_PHASE_PENDING);
+    rig_turn(&rig, 100);
+    struct wire_assignment unknown = remote;
+    unknown.pod_uid[1] ^= 1;
+    unknown.seq = rig.now.wall_ms << 16;
+    announce(&unknown, WIRE_ASSIGNMENT_STATE_RELEASED, WIRE_POD_PHASE_FAILED);
+    again("GET", _i == 0 ? DEPLOYMENTS : DEPLOYMENTS "/a", NULL, 200);
+    const json_t *read =
+        _i == 0 ? json_array_get(field_at(response.json, "items"), 0) : response.json;
+    ck_assert_uint_gt(events_count("a"), 0);
+    remote.ready = true;
+    announce(&remote, WIRE_ASSIGNMENT_STATE_RUNNING, WIRE_POD_PHASE_RUNNING);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_str_gt(field_text(json_array_get(events, 0), "object.metadata.resourceVersion"),
+                     field_text(read, "metadata.resourceVersion"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/pod_phases");
@@ -636,6 +670,8 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_a_namesake_replaces_is_deleted_with_its_uid);
     tcase_add_test(tcase, the_deletion_of_a_hidden_mirror_is_no_event);
     tcase_add_test(tcase, a_pod_that_arrives_together_with_its_mirror_is_added);
+    tcase_add_loop_test(tcase, a_late_pod_gives_its_workload_a_revision_that_no_client_has_read, 0,
+                        2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
