@@ -15,13 +15,22 @@
 #include "shoal/evictions.h"
 #include "shoal/quarantine.h"
 
-bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
+static bool budget_pod_is_evicted(const struct api *api, const json_t *pod)
 {
     uint8_t uid[16] = {0};
     (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
-    return string_equal(field_condition(pod, "Ready"), "True") &&
-           field_at(pod, "metadata.deletionTimestamp") == NULL &&
-           !core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
+    return core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
+}
+
+static bool budget_pod_is_terminating(const json_t *pod)
+{
+    return field_at(pod, "metadata.deletionTimestamp") != NULL;
+}
+
+static bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
+{
+    return string_equal(field_condition(pod, "Ready"), "True") && !budget_pod_is_terminating(pod) &&
+           !budget_pod_is_evicted(api, pod);
 }
 
 /* ---- Counting pods */
@@ -31,7 +40,7 @@ struct tally {
     const struct model_budget *budget;
     struct model_budget_pods pods;
     json_t *owners;            /* Maps an owner's UID to [reference, pod count]. */
-    json_t *replicas;          /* The replicas of ReplicaSets that have a healthy pod. */
+    json_t *replicas;          /* Maps a `replica_key` to what `add_to_replica` records. */
     wall_ms_t changed_wall_ms; /* When the readiness of a pod last changed. */
 };
 
@@ -78,23 +87,48 @@ static void note_readiness(struct tally *tally, const json_t *pod)
         tally->changed_wall_ms = wall_ms;
 }
 
-/* Returns true if a healthy pod of the same replica and template has been counted. A replica has
- * two pods while it moves to another node, and one of them is about to stop. */
-static bool is_second_pod(struct tally *tally, const json_t *pod)
+#define REPLICA_KEY_BYTES 128
+
+static const char *replica_key(const json_t *pod, char key[static REPLICA_KEY_BYTES])
 {
     const json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
     const json_t *annotations = field_at(pod, "metadata.annotations");
     const char *slot = json_text(json_object_get(annotations, "shoal.dev/slot"));
     const struct model_kind_info *kind =
         model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
-    char replica[128];
     if (slot[0] == '\0' || kind == NULL || !kind->scalable)
+        return field_text(pod, "metadata.uid");
+    snprintf(key, REPLICA_KEY_BYTES, "%s/%s/%s", field_text(owner, "uid"),
+             json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
+    return key;
+}
+
+static void add_to_replica(struct tally *tally, const json_t *pod)
+{
+    char text[REPLICA_KEY_BYTES];
+    const char *key = replica_key(pod, text);
+    if (json_object_get(tally->replicas, key) == NULL)
+        json_object_set_new(tally->replicas, key, json_object());
+    json_t *replica = json_object_get(tally->replicas, key);
+    if (budget_pod_is_healthy(tally->api, pod))
+        json_object_set_new(replica, "healthy", json_string(field_text(pod, "metadata.uid")));
+    else if (budget_pod_is_evicted(tally->api, pod))
+        json_object_set(replica, budget_pod_is_terminating(pod) ? "evicted" : "evicting",
+                        json_true());
+}
+
+/* A replica has two pods while it moves to another node. The old one stops as soon as its node
+ * hears that the new one is Ready, even if the new one has been evicted by then. */
+static bool replica_is_healthy(const struct api *api, const json_t *replica)
+{
+    uint8_t uid[16];
+    if (!model_uid_parse(json_text(json_object_get(replica, "healthy")), uid) ||
+        json_object_get(replica, "evicting") != NULL)
         return false;
-    TEXT_FORMAT(replica, "%s/%s/%s", field_text(owner, "uid"),
-                json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
-    const bool is_second = json_object_get(tally->replicas, replica) != NULL;
-    json_object_set(tally->replicas, replica, json_true());
-    return is_second;
+    if (json_object_get(replica, "evicted") == NULL)
+        return true;
+    const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, uid);
+    return assignment == NULL || !assignment->wants_move;
 }
 
 static bool add_pod(void *context, json_t *pod)
@@ -102,8 +136,7 @@ static bool add_pod(void *context, json_t *pod)
     struct tally *tally = context;
     if (pod != NULL && model_budget_selects(tally->budget, pod)) {
         tally->pods.count++;
-        tally->pods.healthy_count +=
-            budget_pod_is_healthy(tally->api, pod) && !is_second_pod(tally, pod);
+        add_to_replica(tally, pod);
         add_owned(tally, pod);
         note_readiness(tally, pod);
     }
@@ -129,19 +162,20 @@ static uint32_t wanted_of(struct api *api, const char *namespace_name, const jso
 }
 
 /* Raises `*changed_wall_ms`, if it is not NULL, to the last change of a selected pod's readiness.
- */
+ * Fills the empty object `replicas`; see `struct tally`. */
 static struct model_budget_state state_of(struct api *api, const char *namespace_name,
-                                          const struct model_budget *budget,
+                                          const struct model_budget *budget, json_t *replicas,
                                           wall_ms_t *changed_wall_ms)
 {
     struct tally tally = {
-        .api = api, .budget = budget, .owners = json_object(), .replicas = json_object()};
+        .api = api, .budget = budget, .owners = json_object(), .replicas = replicas};
     struct list_cursor cursor = {.takes_outline = true};
     (void)pods_each(api, namespace_name, &cursor, add_pod, &tally);
     JSON_OBJECT_FOREACH (uid, entry, tally.owners)
         tally.pods.wanted += wanted_of(api, namespace_name, entry);
     json_decref(tally.owners);
-    json_decref(tally.replicas);
+    JSON_OBJECT_FOREACH (key, replica, replicas)
+        tally.pods.healthy_count += replica_is_healthy(api, replica);
     if (changed_wall_ms != NULL && tally.changed_wall_ms > *changed_wall_ms)
         *changed_wall_ms = tally.changed_wall_ms;
     return model_budget_count(budget, &tally.pods);
@@ -173,8 +207,13 @@ void budget_find_match(struct api *api, const json_t *pod, struct match *ret_mat
                           model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix))
         match_budget(pod, ret_match, object);
     ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
-    if (ret_match->count > 0)
-        ret_match->state = state_of(api, namespace_name, &ret_match->budget, NULL);
+    if (ret_match->count == 0)
+        return;
+    char key[REPLICA_KEY_BYTES];
+    json_auto_t *replicas = json_object();
+    ret_match->state = state_of(api, namespace_name, &ret_match->budget, replicas, NULL);
+    ret_match->disrupts = budget_pod_is_healthy(api, pod) ||
+                          replica_is_healthy(api, json_object_get(replicas, replica_key(pod, key)));
 }
 
 /* ---- Status */
@@ -187,8 +226,9 @@ json_t *budget_status(struct api *api, const struct store_object *object)
     struct model_key key;
     json_int_t generation = (json_int_t)object->generation;
     wall_ms_t since_wall_ms = object->created_wall_ms;
+    json_auto_t *replicas = json_object();
     if (model_key_parse(object->key, &key))
-        state = state_of(api, key.namespace_name, &budget, &since_wall_ms);
+        state = state_of(api, key.namespace_name, &budget, replicas, &since_wall_ms);
     json_t *status = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation, "disruptionsAllowed",
         (json_int_t)state.allowed, "currentHealthy", (json_int_t)state.healthy, "desiredHealthy",

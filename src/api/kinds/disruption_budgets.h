@@ -13,13 +13,11 @@ struct match {
     uint8_t uid[16];
     struct model_budget budget;
     struct model_budget_state state;
+    bool disrupts; /* The pod is healthy, or may be replacing a healthy pod. */
 };
 
 /* Finds the budgets that select `pod`, which is the Pod's JSON as clients see it. O(budgets and
  * pods in the namespace). */
 void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match);
-
-/* Returns true if the pod is Ready and is neither terminating nor evicted. */
-bool budget_pod_is_healthy(const struct api *api, const json_t *pod);
 
 #endif

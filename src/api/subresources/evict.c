@@ -46,8 +46,8 @@ static bool check_budget(struct api_request *request, const json_t *pod, const s
                          bool dry_run)
 {
     struct api *api = request->api;
-    struct eviction eviction = {.is_ready = budget_pod_is_healthy(api, pod),
-                                .is_starting = is_starting(pod),
+    struct eviction eviction = {.is_ready = match->disrupts,
+                                .is_starting = is_starting(pod) && !match->disrupts,
                                 .budget = &match->budget,
                                 .state = match->state};
     if (match->count > 1) {

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "shoal/evictions.h"
 #include "tests/unit/api/client.h"
 
 #define BUDGETS  "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
@@ -121,6 +123,69 @@ START_TEST(a_new_coordinator_waits_before_allowing_evictions)
 }
 END_TEST
 
+static void announce(struct wire_assignment *pod)
+{
+    buf_auto_t record = BUF_INIT;
+    pod->seq++;
+    wire_put_assignment(&record, pod);
+    rig_datagram(&rig, pod->node, bytes_of_buf(&record));
+    rig_turn(&rig, 1);
+}
+
+/* Returns a pod on a node that is not yet a member and so cannot coordinate. */
+static struct wire_assignment remote_pod(const char *name)
+{
+    const struct wire_assignment *own = core_assignment_of_pod(rig.core, rig.pod_uid);
+    struct wire_assignment pod = {.slot = own->slot,
+                                  .node = 0x22,
+                                  .node_generation = 1,
+                                  .pod_uid = {(uint8_t)name[strlen("web-")]},
+                                  .object_generation = own->object_generation,
+                                  .template_hash = own->template_hash,
+                                  .created_wall_ms = own->created_wall_ms,
+                                  .state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                  .workload_key = bytes_of_string("deployments.apps/default/web"),
+                                  .pod_name = bytes_of_string(name)};
+    return pod;
+}
+
+static void expect_healthy(int count)
+{
+    again("GET", BUDGETS "/b", NULL, 200);
+    ck_assert_int_eq(field_number(response.json, "status.currentHealthy", -1), count);
+}
+
+/* The new pod is starting, running or Ready. */
+START_TEST(evicting_the_new_pod_of_a_moving_replica_is_a_disruption)
+{
+    given_pods();
+    again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":1"), 201);
+    struct wire_assignment old = remote_pod("web-old"), new = remote_pod("web-new");
+    rig_taint(&rig, true); /* The local pods stop. */
+    rig_turn(&rig, 10000);
+    old.ready = old.wants_move = true;
+    new.state = _i == 0 ? WIRE_ASSIGNMENT_STATE_STARTING : WIRE_ASSIGNMENT_STATE_RUNNING;
+    new.phase = _i == 0 ? WIRE_POD_PHASE_PENDING : WIRE_POD_PHASE_RUNNING;
+    new.ready = _i == 2;
+    announce(&old);
+    announce(&new);
+    expect_healthy(1);
+    again("POST", PODS "/web-new/eviction?dryRun=All", EVICTION, 429);
+    again("PUT", BUDGETS "/b", BUDGET("b", "\"minAvailable\":0"), 200);
+    again("POST", PODS "/web-new/eviction?dryRun=All", EVICTION, 201);
+    rig_event(&rig, &(struct event){.kind = EVENT_EVICTION,
+                                    .eviction = &(struct eviction){.pod_uid = {'n'}}});
+    expect_healthy(0);
+    new.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+    new.ready = false;
+    announce(&new);
+    expect_healthy(0);
+    old.wants_move = false;
+    announce(&old);
+    expect_healthy(1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/disruption_budgets");
@@ -130,6 +195,7 @@ int main(void)
     tcase_add_test(tcase, an_eviction_waits_for_the_budget);
     tcase_add_test(tcase, eviction_fails_with_multiple_budgets);
     tcase_add_test(tcase, a_new_coordinator_waits_before_allowing_evictions);
+    tcase_add_loop_test(tcase, evicting_the_new_pod_of_a_moving_replica_is_a_disruption, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
