@@ -12,6 +12,8 @@
  * and doubles while the timer stays late. */
 #define DELAYS_PER_INTERVAL 32
 #define BUSY_RESEND_MS_MAX  4000
+/* With a fixed interval, the timer would never be late on a node whose steps divide it evenly. */
+#define RESEND_JITTER_MS 4
 /* Planned intervals are counted instead of time, which also passes while this process is paused. */
 #define LOST_MS 2500
 /* The period of polls while the majority is lost, or this node's probes are slowed down. */
@@ -126,9 +128,11 @@ static void schedule_poll(struct core *core)
                                 ? max_u64(majority->interval_ms / 2, RESEND_MS)
                                 : max_u64(min_u64(busy_ms, SLOW_PERIOD_MS),
                                           min_u64(2 * majority->interval_ms, BUSY_RESEND_MS_MAX));
+    const uint64_t varied_ms =
+        majority->interval_ms - RESEND_JITTER_MS +
+        majority->sends_count * RESEND_JITTER_MS % (2 * RESEND_JITTER_MS + 1);
     majority->send_boot_ms =
-        core->now.boot_ms +
-        max_u64(majority_is_lost(core) ? SLOW_PERIOD_MS : 0, majority->interval_ms);
+        core->now.boot_ms + max_u64(majority_is_lost(core) ? SLOW_PERIOD_MS : 0, varied_ms);
 }
 
 static void send_poll(struct core *core, const struct register_quorum *voters)

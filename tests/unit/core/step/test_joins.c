@@ -226,7 +226,7 @@ START_TEST(only_a_busy_node_polls_less_often)
     ck_assert_uint_ge(count_polls(1), 80);
     end();
     begin();
-    ck_assert_uint_le(count_polls(9), 30);
+    ck_assert_uint_le(count_polls((uint64_t)_i), 30);
 }
 END_TEST
 
@@ -242,7 +242,7 @@ int main(void)
     tcase_add_test(tcase, a_new_node_is_spared_the_backlog_of_gossip);
     tcase_add_test(tcase, a_node_that_returns_is_spared_large_records_until_it_has_caught_up);
     tcase_add_test(tcase, writes_do_not_prolong_a_transfer_from_a_node_that_is_behind);
-    tcase_add_test(tcase, only_a_busy_node_polls_less_often);
+    tcase_add_loop_test(tcase, only_a_busy_node_polls_less_often, 9, 11);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
