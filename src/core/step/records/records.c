@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/changes.h"
@@ -305,33 +306,59 @@ static bool is_from_unknown_node(const struct core *core, const struct wire_mess
 static bool replaces_in_same_ms(const struct wire_object *record, const struct store_change *change)
 {
     const struct store_object *before = change->before, *after = change->object;
-    return before != NULL && after != NULL && record->parent.hlc != before->version.hlc &&
+    return before != NULL && record->parent.hlc != before->version.hlc &&
            hlc_wall_ms(before->version.hlc) == hlc_wall_ms(after->version.hlc) &&
            !bytes_equal(before->body, after->body);
 }
 
-/* A status raises the resourceVersion of its object only if it is newer than the object, and is not
- * tied with the previous status. Any other is reissued, or a client that has not read it could
- * replace it. */
-static void touch_late_status(struct core *core, const struct store_object *status, bool is_tied)
+/* Returns the object whose status this is, or NULL. `status` may be NULL. */
+static const struct store_object *subject_of_status(const struct core *core,
+                                                    const struct store_object *status)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], subject_key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (status == NULL || !model_status_is_key(status->key) ||
+        !model_status_subject(status->body, subject_key))
+        return NULL;
+    const struct store_object *subject = store_object(core->store, subject_key);
+    const bool matches = subject != NULL && model_status_key_of(subject_key, subject->uid, key) &&
+                         string_equal(key, status->key);
+    return matches ? subject : NULL;
+}
+
+bool records_status_is_late(const struct core *core, const struct wire_object *record,
+                            const struct store_change *change)
+{
+    if (!change->visible || core->bootstrap.pending || core->config.safe_mode)
+        return false;
+    const struct store_object *subject = subject_of_status(core, change->object);
+    return subject != NULL && (subject->version.hlc >= change->object->version.hlc ||
+                               replaces_in_same_ms(record, change));
+}
+
+void records_reissue_status(struct core *core, const char *key)
+{
     struct store_change change;
     struct error error = ERROR_INIT;
-    if (core->bootstrap.pending || core->config.safe_mode || !model_status_is_key(status->key) ||
-        !model_status_subject(status->body, subject_key))
-        return;
-    const struct store_object *subject = store_object(core->store, subject_key);
-    if (subject == NULL || (subject->version.hlc < status->version.hlc && !is_tied) ||
-        !model_status_key_of(subject_key, subject->uid, key) || !string_equal(key, status->key))
+    const struct store_object *status = store_raw_object(core->store, key);
+    const struct store_object *subject = subject_of_status(core, status);
+    if (subject == NULL)
         return;
     const uint64_t newest_hlc = max_u64(subject->version.hlc, status->version.hlc);
     const struct store_request touch = {.verb = STORE_REPLACE,
-                                        .key = key,
+                                        .key = status->key,
                                         .body = status->body,
                                         .touch_wall_ms = hlc_wall_ms(newest_hlc) + 1};
     if (store_write(core->store, core->now, &touch, &change, &error) == 0)
         record_changed(core, &change);
+}
+
+uint64_t records_status_hash(const struct core *core, const char *key, uint64_t hlc)
+{
+    const struct store_object *status =
+        key != NULL && model_status_is_key(key) ? store_raw_object(core->store, key) : NULL;
+    return status != NULL && status->version.hlc == hlc
+               ? hash64(status->body.data, status->body.size_bytes, 0)
+               : 0;
 }
 
 static uint64_t apply(struct core *core, const struct wire_message *message, bool is_written_here,
@@ -346,8 +373,8 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         pods_assignment_arrives(core, message->as.assignment.node, &message->as.assignment);
     enum store_verdict verdict =
         store_apply(core->store, core->now, STORE_REMOTE, message, &change);
-    const bool is_tied = message->type == WIRE_MESSAGE_OBJECT && change.visible &&
-                         replaces_in_same_ms(&message->as.object, &change);
+    const bool is_late = message->type == WIRE_MESSAGE_OBJECT &&
+                         records_status_is_late(core, &message->as.object, &change);
     if ((change.response || (message == &copy && change.spread)) && response != NULL)
         store_put_record(core->store, &change, response);
     if (verdict == STORE_LIMIT || verdict == STORE_INVALID || verdict == STORE_AHEAD)
@@ -368,8 +395,8 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         mark_slot(core, message, is_starting);
     if (verdict == STORE_FOREIGN_OWN && core->adoption_done)
         refute(core, message);
-    if (change.visible && change.object != NULL)
-        touch_late_status(core, change.object, is_tied);
+    if (is_late)
+        records_reissue_status(core, change.key);
     bool holds = verdict == STORE_NEW || verdict == STORE_REPLACED || verdict == STORE_DUPLICATE;
     return holds ? change.key_hash : 0;
 }

@@ -16,6 +16,16 @@ void record_changed(struct core *core, const struct store_change *change);
 uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response);
 /* Merges a version that this node accepts as its coordinator, and broadcasts it as its own. */
 void records_commit(struct core *core, const struct wire_object *record);
+/* Returns true if merging `record` has changed a status in a way that the resourceVersion of its
+ * object may not show (proto/state.md 3.8). A client could then replace it without having read it.
+ */
+bool records_status_is_late(const struct core *core, const struct wire_object *record,
+                            const struct store_change *change);
+/* Reissues such a status in a later millisecond. Call it after the change was propagated. */
+void records_reissue_status(struct core *core, const char *key);
+/* Hashes the body of the status `key`, which may be NULL. Returns 0 for any other key, and if the
+ * clock of this node's version is not `hlc`. */
+uint64_t records_status_hash(const struct core *core, const char *key, uint64_t hlc);
 void records_publish_status(struct core *core);
 void records_announce_complete(struct core *core);
 

@@ -89,6 +89,7 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
         fail_to_store(core, commit, &error);
         return;
     }
+    const bool is_late = records_status_is_late(core, object, &change);
     begin_replication(core, commit, holder);
     commit->verdict = WIRE_COMMIT_VERDICT_ACCEPTED; /* Until a replica reports otherwise. */
     commit->deleted = BUF_INIT;
@@ -102,6 +103,8 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     }
     request_publish(core, &commit->request, &change, object->uid, object->version.hlc,
                     (struct bytes){record.data, record.size_bytes});
+    if (is_late)
+        records_reissue_status(core, commit->key);
     request_acknowledge(core, &commit->request, &payload, &record,
                         object->precedence > commit->base_precedence);
     buf_fini(&record);

@@ -14,6 +14,7 @@
 #include "base/utf8.h"
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/writes.h"
 
@@ -129,6 +130,7 @@ int commits_begin(struct core *core, const struct core_request *request, struct 
     commit->begin_boot_ms = commit->send_boot_ms = core->now.boot_ms;
     commit->announced_boot_ms = BOOT_MS_NEVER;
     commit->companion_hlc = request->companion_hlc;
+    commit->status_hash = records_status_hash(core, commit->companion_key, commit->companion_hlc);
     commit->list = coordinator_list(core, commit->key, commit->companion_key);
     coordinator_add_voters(core, &commit->list);
     commit->changes = commits->changes;
@@ -197,6 +199,7 @@ static struct wire_commit message_of(const struct core *core, const struct commi
     if (commit->companion_key != NULL && commit->phase != COMMIT_REPLICATING) {
         message.companion = bytes_of_string(commit->companion_key);
         message.companion_hlc = commit->request.companion_hlc;
+        message.status_hash = commit->status_hash;
     }
     if (commit->phase == COMMIT_FETCHING) {
         message.step = WIRE_COMMIT_STEP_FETCH;

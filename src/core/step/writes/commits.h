@@ -63,6 +63,7 @@ struct commit {
     boot_ms_t
         announced_boot_ms;  /* When the voters were first told of a deletion, or BOOT_MS_NEVER. */
     uint64_t companion_hlc; /* That of the request, before a resumed deletion lowers it. */
+    uint64_t status_hash;   /* Of the companion that the request has seen, or 0. */
     bool is_resumed; /* The request's body is the proposal that another origin has announced. */
 
     /* The current exchange of messages. */

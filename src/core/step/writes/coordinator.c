@@ -49,11 +49,15 @@ static bool origin_lacks_newest(const struct core *core, const char *key,
             commit->known.node != newest.node);
 }
 
+/* The reissue of a status can have the same clock as the next status (7). */
 static bool origin_lacks_companion(const struct core *core, const struct commit_keys *keys,
                                    const struct wire_commit *commit)
 {
-    return keys->companion != NULL &&
-           store_has_changed_since(core->store, keys->companion, commit->companion_hlc);
+    if (keys->companion == NULL)
+        return false;
+    const uint64_t hash = records_status_hash(core, keys->companion, commit->companion_hlc);
+    return store_has_changed_since(core->store, keys->companion, commit->companion_hlc) ||
+           (hash != 0 && commit->status_hash != 0 && hash != commit->status_hash);
 }
 
 /* Returns false if `storage` is empty. `ret_record` points into it. */

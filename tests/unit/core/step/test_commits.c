@@ -251,7 +251,8 @@ END_TEST
 
 /* ---- Companions */
 
-#define STATUS_KEY "status/default/1"
+#define STATUS_KEY     "status/default/1"
+#define STATUS_BODY(n) "{\"n\":" #n ",\"object\":\"" KEY "\"}"
 
 static uint64_t version_of(size_t peer, const char *key)
 {
@@ -359,11 +360,62 @@ START_TEST(a_concurrent_status_of_the_same_millisecond_gets_a_later_one)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     create();
     ck_assert(model_status_key_of(KEY, existing_object(c.peers[a].core, KEY).uid, key));
-    cluster_write(&c, a, CORE_APPLY, key, "{\"n\":1,\"object\":\"" KEY "\"}", CORE_ACK_LOCAL, 0);
-    cluster_write(&c, b, CORE_APPLY, key, "{\"n\":2,\"object\":\"" KEY "\"}", CORE_ACK_LOCAL, 0);
+    cluster_write(&c, a, CORE_APPLY, key, STATUS_BODY(1), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, b, CORE_APPLY, key, STATUS_BODY(2), CORE_ACK_LOCAL, 0);
     const uint64_t read_ms = hlc_wall_ms(version_of(a, key));
     ck_assert_uint_eq(hlc_wall_ms(version_of(b, key)), read_ms);
     cluster_agree(&c, 1000);
+    ck_assert_uint_gt(hlc_wall_ms(version_of(a, key)), read_ms);
+}
+END_TEST
+
+/* The origin and the coordinator have two statuses with one clock. In runs 2 and 3 the bodies are
+ * equal, as when both nodes have reissued the same status. */
+START_TEST(a_status_with_the_same_clock_is_compared_by_its_body)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const size_t origin = _i % 2 == 0 ? a : b;
+    const bool is_same = _i >= 2;
+    create();
+    ck_assert(model_status_key_of(KEY, existing_object(c.peers[a].core, KEY).uid, key));
+    isolate(first, true);
+    isolate(origin, true);
+    cluster_write(&c, origin, CORE_APPLY, key, STATUS_BODY(1), CORE_ACK_LOCAL, 0);
+    cluster_write(&c, first, CORE_APPLY, key, is_same ? STATUS_BODY(1) : STATUS_BODY(2),
+                  CORE_ACK_LOCAL, 0);
+    isolate(first, false);
+    isolate(origin, false);
+    ck_assert_uint_eq(version_of(origin, key), version_of(first, key));
+    const struct core_request update = {.verb = CORE_APPLY,
+                                        .commit = CORE_COMMIT_COORDINATED,
+                                        .companion_key = key,
+                                        .companion_hlc = version_of(origin, key)};
+    ck_assert_int_eq(await(send_request(origin, update, "{\"n\":1}"), is_same ? 20 : 1000),
+                     is_same ? ERROR_NONE : ERROR_CONFLICT);
+    cluster_agree(&c, 1000);
+    expect_body(first, is_same ? "{\"n\":1}" : "{}");
+}
+END_TEST
+
+/* The origin gets a newer object before the verdict on its status. A client that reads in between
+ * must not meet the precondition afterward. */
+START_TEST(an_origin_reissues_its_own_late_status)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    create();
+    ck_assert(model_status_key_of(KEY, existing_object(c.peers[a].core, KEY).uid, key));
+    const struct core_request status = {.verb = CORE_APPLY,
+                                        .key = key,
+                                        .commit = CORE_COMMIT_COORDINATED,
+                                        .companion_key = KEY,
+                                        .companion_hlc = version_at(a)};
+    const uint64_t request = send_request(a, status, STATUS_BODY(1));
+    c.cut[first][a] = c.cut[b][a] = true;
+    cluster_run(&c, 39); /* Gossip is lost, and the retransmission gets the verdict. */
+    ck_assert(cluster_has(&c, first, key) && !cluster_has(&c, a, key));
+    write_unseen(a, "{\"n\":1}");
+    const uint64_t read_ms = hlc_wall_ms(version_at(a));
+    ck_assert_int_eq(await(request, 20), ERROR_NONE);
     ck_assert_uint_gt(hlc_wall_ms(version_of(a, key)), read_ms);
 }
 END_TEST
@@ -1040,6 +1092,8 @@ int main(void)
     tcase_add_test(tcase, the_outcome_is_unknown_if_the_companion_wins_during_a_failover);
     tcase_add_test(tcase, a_late_rejection_does_not_hide_an_accepted_retransmission);
     tcase_add_test(tcase, a_concurrent_status_of_the_same_millisecond_gets_a_later_one);
+    tcase_add_loop_test(tcase, a_status_with_the_same_clock_is_compared_by_its_body, 0, 4);
+    tcase_add_test(tcase, an_origin_reissues_its_own_late_status);
     tcase_add_test(tcase, a_plain_apply_does_not_bypass_a_slow_coordinator);
     tcase_add_test(tcase, a_plain_apply_outlasts_its_coordinator);
     tcase_add_test(tcase, a_third_node_relays_around_a_broken_link);
