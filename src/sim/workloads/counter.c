@@ -45,7 +45,6 @@ struct client {
     struct sim_node *node;
     uint64_t request; /* 0 while the client pauses. */
     uint64_t incarnation, value, write, next_ms;
-    bool is_status;
     bool has_won; /* In the current phase. */
 };
 
@@ -57,10 +56,10 @@ struct sim_counter {
     /* Some node has considered a running node dead, so the guarantee does not apply. */
     bool disagreed;
     const struct sim_node *victim; /* The node that was stopped on purpose. */
-    uint64_t accepted_count, doubtful_count, highest[2];
-    uint64_t repeated;            /* A value that was acknowledged twice, or 0. */
-    bool accepted[2][VALUES_MAX]; /* The values of the object and of its status. */
-    uint8_t writes[WRITES_MAX];   /* Sets of `enum write_fact`, from index 1. */
+    uint64_t accepted_count, doubtful_count, highest;
+    uint64_t repeated; /* A value that was acknowledged twice, or 0. */
+    bool accepted[VALUES_MAX];
+    uint8_t writes[WRITES_MAX]; /* Sets of `enum write_fact`, from index 1. */
     uint64_t writes_count;
     uint64_t misreported; /* A write that was both rejected and read, or 0. */
 };
@@ -111,18 +110,16 @@ static void increment(struct sim *sim, struct client *client)
     struct sim_counter *counter = sim->counter;
     char body[128];
     struct part parts[2];
-    if (read_counter(sim, client->node, parts) + 1 >= VALUES_MAX ||
-        counter->writes_count + 1 >= WRITES_MAX)
+    client->value = read_counter(sim, client->node, parts) + 1;
+    if (client->value >= VALUES_MAX || counter->writes_count + 1 >= WRITES_MAX)
         return;
     const bool exists = parts[0].hlc != 0, is_pair = exists && counter->has_status;
     const bool is_status = is_pair && prng_below(&counter->prng, 2) == 0;
     const struct part *own = &parts[is_status], *other = &parts[!is_status];
-    client->is_status = is_status;
-    client->value = own->value + 1;
     client->write = ++counter->writes_count;
     client->request = sim->requests + 1;
     client->incarnation = client->node->incarnation;
-    TEXT_FORMAT(body, PREFIX "%" PRIu64 " %" PRIu64 "\"}%s}", client->value, client->write,
+    TEXT_FORMAT(body, PREFIX "%" PRIu64 " %" PRIu64 "\"}%s}", own->value + 1, client->write,
                 is_status ? ",\"object\":\"" KEY "\"" : "");
     request_send(
         sim, client->node,
@@ -156,12 +153,12 @@ bool counter_reply(struct sim *sim, const struct effect *effect)
             note_write(sim, client->write, WRITE_REJECTED);
         if (effect->code != ERROR_NONE)
             return true;
-        if (counter->accepted[client->is_status][client->value])
+        if (counter->accepted[client->value])
             counter->repeated = client->value;
-        counter->accepted[client->is_status][client->value] = client->has_won = true;
+        counter->accepted[client->value] = client->has_won = true;
         counter->accepted_count++;
-        if (client->value > counter->highest[client->is_status])
-            counter->highest[client->is_status] = client->value;
+        if (client->value > counter->highest)
+            counter->highest = client->value;
         return true;
     }
     return false;
@@ -270,8 +267,7 @@ static void check_result(struct sim *sim)
     else if (counter->repeated != 0)
         sim_break(sim, "invariant 49: two clients both raised the counter to %" PRIu64,
                   counter->repeated);
-    else if (value < counter->highest[0] + counter->highest[1] ||
-             value > counter->accepted_count + counter->doubtful_count)
+    else if (value < counter->highest || value > counter->accepted_count + counter->doubtful_count)
         sim_break(sim,
                   "invariant 49: the counter is %" PRIu64 " after %" PRIu64
                   " acknowledged increments and %" PRIu64 " in doubt",
