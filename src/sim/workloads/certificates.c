@@ -163,18 +163,20 @@ static wall_ms_t check_secret(struct sim *sim, const struct sim_node *node)
 }
 
 /* Checks the newest order: its predecessor must have yielded a certificate that is due. */
-static void check_orders(struct sim *sim)
+static void check_orders(struct sim *sim, const struct sim_node *node)
 {
     const struct acme_server *server = &sim->certificates->server;
     const json_t *previous = json_array_get(server->orders, json_array_size(server->orders) - 2);
     wall_ms_t begin_wall_ms = 0, end_wall_ms = 0;
+    struct core_clocks clocks; /* The node may not be using its system clock (proto/state.md 2). */
+    core_clocks(node->core, &clocks);
     if (previous == NULL || sim->certificates->disagreed)
         return;
     if (json_object_size(server->zone) > 0)
         sim_break(sim, "invariant 57: a TXT record has outlasted its order");
     if (!acme_server_crypto.read_validity(field_text(previous, "chain"), &begin_wall_ms,
                                           &end_wall_ms) ||
-        server->now_wall_ms < begin_wall_ms + LIFETIME_MS / 2)
+        node_now(sim, node).boot_ms + (uint64_t)clocks.base_ms < begin_wall_ms + LIFETIME_MS / 2)
         sim_break(sim, "invariant 57: a certificate is ordered again while its order is %s",
                   field_text(previous, "status"));
 }
@@ -194,7 +196,7 @@ static void tick(struct sim *sim)
             }
         run_client(sim, &sim->nodes[i], &state->clients[i]);
         if (json_array_size(state->server.orders) > orders_count)
-            check_orders(sim);
+            check_orders(sim, &sim->nodes[i]);
     }
 }
 
