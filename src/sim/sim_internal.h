@@ -687,8 +687,7 @@ void check_one_death(struct sim *sim);
 /* Places a new workload and checks its spread. Returns its number, or `SIM_NO_WORKLOAD` on a
  * violation. */
 uint32_t check_spread_begin(struct sim *sim);
-/* The nodes that `is_exempt` marks may have too few replicas. It may be NULL. */
-void check_spread(struct sim *sim, uint32_t workload, const bool *is_exempt, const char *when);
+void check_spread(struct sim *sim, uint32_t workload, const char *when);
 
 /* ---- checks/preemption.c */
 void check_priority(struct sim *sim);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "src/sim/checks/eligibility.h"
 #include "src/sim/checks/successors.h"
 #include "src/sim/sim_internal.h"
 
@@ -144,23 +143,6 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
     mem_free(after.items);
 }
 
-/* Marks the nodes that cannot take all pods of `victim`. The queue may plan their room for earlier
- * pods, which then start elsewhere (proto/placement.md 1 and 20). The caller frees the result. */
-static bool *find_contended(const struct sim *sim, const struct sim_node *victim)
-{
-    bool *is_contended = MEM_NEW_ARRAY(bool, sim->options.nodes);
-    for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        if (node->core == NULL)
-            continue;
-        const struct wire_resources *capacity = &sim_node_record(node)->capacity;
-        is_contended[i] =
-            node->used_cpu_milli + victim->used_cpu_milli > capacity->cpu_milli ||
-            node->used_memory_bytes + victim->used_memory_bytes > capacity->memory_bytes;
-    }
-    return is_contended;
-}
-
 void check_one_death(struct sim *sim)
 {
     uint32_t victim = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
@@ -176,12 +158,10 @@ void check_one_death(struct sim *sim)
     struct sim_forecast *forecast = check_successors_begin(sim, dead);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, victim)))
         note_placement(&before, assignment);
-    bool *is_contended = find_contended(sim, &sim->nodes[victim]);
     node_power_off(sim, &sim->nodes[victim]);
     expect_placements(sim, &before, dead, "after a node died");
     check_successors(sim, forecast);
-    check_spread(sim, spread, is_contended, "after a node died");
-    mem_free(is_contended);
+    check_spread(sim, spread, "after a node died");
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, victim)))
         note_placement(&healed, assignment);
     struct sim_event boot = {

@@ -17,7 +17,7 @@ static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[st
     return count;
 }
 
-void check_spread(struct sim *sim, uint32_t number, const bool *is_exempt, const char *when)
+void check_spread(struct sim *sim, uint32_t number, const char *when)
 {
     const struct store_object *object = NULL;
     uint32_t most = 0, least = UINT32_MAX, most_at = 0, least_at = 0;
@@ -34,8 +34,7 @@ void check_spread(struct sim *sim, uint32_t number, const bool *is_exempt, const
             most = count;
             most_at = i;
         }
-        if (count < least && (is_exempt == NULL || !is_exempt[i]) &&
-            sim_node_fits(node, template)) {
+        if (count < least && sim_node_fits(node, template)) {
             least = count;
             least_at = i;
         }
@@ -66,6 +65,6 @@ uint32_t check_spread_begin(struct sim *sim)
     mem_free(body);
     if (!sim_await_quiet(sim, "after a new workload"))
         return SIM_NO_WORKLOAD;
-    check_spread(sim, number, NULL, "when placed");
+    check_spread(sim, number, "when placed");
     return number;
 }
