@@ -2,11 +2,11 @@
 # Keeps the linked libraries current, because a static binary gets their security fixes only when it is linked again.
 # Source this file after common.sh and packages.sh.
 
-# libraries_list: prints the Debian packages whose code is in the binary.
+# libraries_list: prints the Debian packages whose code or data is in the binary.
 libraries_list() {
     printf '%s\n' libc6-dev libuv1-dev libsodium-dev libmsgpack-dev libyaml-dev libcgroup-dev liblmdb-dev libjansson-dev \
         libssl-dev libnghttp2-dev libseccomp-dev libcap-dev libcrypt-dev libarchive-dev zlib1g-dev libzstd-dev liblzma-dev \
-        libbz2-dev libnl-3-dev libnl-route-3-dev libnl-genl-3-dev libc-ares-dev libbsd-dev libxxhash-dev
+        libbz2-dev libnl-3-dev libnl-route-3-dev libnl-genl-3-dev libc-ares-dev libbsd-dev libxxhash-dev ca-certificates
     # Since Debian 13, libmsgpack-dev only depends on this package.
     ! has_apt || [[ -n $(packages_missing libmsgpack-c-dev) ]] || say libmsgpack-c-dev
 }

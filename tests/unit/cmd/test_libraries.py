@@ -72,6 +72,10 @@ class Libraries(unittest.TestCase):
         self.write("bin/git", "#!/bin/sh\necho 0").chmod(0o755)
         self.assertRegex(self.run_shell("scripts/package amd64", 1), "--werror\nthe build began")
 
+    def test_packaging_needs_current_root_certificates(self):
+        self.write("repository/Packages", stanza("ca-certificates", NEW, "Filename: a.deb\nSize: 1"))
+        self.assertIn(f"ca-certificates {OLD} -> {NEW}", self.run_shell("scripts/package amd64", 1))
+
     def test_packaging_needs_security_updates(self):
         self.install(NEW)
         self.publish("Debian")
