@@ -73,7 +73,7 @@ static struct anon_pool_member *choose(const struct anon_pool *pool, size_t coun
 {
     struct anon_pool_member *member = TAILQ_FIRST(&pool->members), *victim = NULL;
     uint64_t highest = 0;
-    for (size_t i = 0; i < count; i++, member = TAILQ_NEXT(member, entry)) {
+    for (size_t i = 0; member != NULL && i < count; i++, member = TAILQ_NEXT(member, entry)) {
         uint64_t score =
             (uint64_t)pool->buckets[member->bucket] << 2 | rank_of(member, i < pool->count / 2);
         if (member != spared && score > highest) {

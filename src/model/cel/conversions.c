@@ -91,7 +91,7 @@ static struct cel_value parse_bool(const struct cel_call *call)
 static struct cel_value to_int(const struct cel_call *call)
 {
     const struct cel_value *from = &call->arguments[0];
-    if (from->kind == CEL_DOUBLE && from->real > -0x1p63 && from->real < 0x1p63)
+    if (from->kind == CEL_DOUBLE && from->real > (double)INT64_MIN && from->real < 0x1p63)
         return CEL_INT_OF(from->real);
     if (from->kind == CEL_DOUBLE || (from->kind == CEL_UINT && from->natural > INT64_MAX))
         return cel_error("integer overflow");

@@ -60,9 +60,10 @@ static struct cel_value position_of(struct cel_meter *meter, const struct cel_va
     if (key->kind != CEL_UINT && key->kind != CEL_DOUBLE)
         return cel_printf(meter, CEL_ERROR, "unsupported index type '%s' in list",
                           cel_kind_name(key->kind));
-    const bool is_whole = key->kind == CEL_UINT ? key->natural <= INT64_MAX
-                                                : key->real > -0x1p63 && key->real < 0x1p63 &&
-                                                      (double)(int64_t)key->real == key->real;
+    const bool is_whole = key->kind == CEL_UINT
+                              ? key->natural <= INT64_MAX
+                              : key->real > (double)INT64_MIN && key->real < 0x1p63 &&
+                                    (double)(int64_t)key->real == key->real;
     /* In Kubernetes, a list of a custom object accepts only an int. */
     if (is_whole && list->collection.schema == NULL)
         return key->kind == CEL_UINT ? CEL_INT_OF(key->natural) : CEL_INT_OF(key->real);

@@ -60,7 +60,7 @@ static json_t *double_value(uint64_t bits)
 {
     double number = 0;
     memcpy(&number, &bits, sizeof(number));
-    const json_int_t whole = number > -0x1p63 && number < 0x1p63 ? (json_int_t)number : 0;
+    const json_int_t whole = number > (double)INT64_MIN && number < 0x1p63 ? (json_int_t)number : 0;
     return (double)whole <= number && (double)whole >= number ? json_integer(whole)
                                                               : json_real(number);
 }
