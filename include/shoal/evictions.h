@@ -35,5 +35,9 @@ enum eviction_verdict core_eviction_verdict(const struct core *core, boot_ms_t n
  * not show yet. O(evictions in progress). */
 bool core_is_evicting(const struct core *core, boot_ms_t now_boot_ms,
                       const uint8_t pod_uid[static 16]);
+/* Returns true if this node has recently allowed the eviction of a pod that was replacing this one
+ * in its slot. This pod may then have stopped already. O(evictions in progress). */
+bool core_is_evicting_replacement(const struct core *core, boot_ms_t now_boot_ms,
+                                  const uint8_t pod_uid[static 16]);
 
 #endif

@@ -40,7 +40,7 @@ struct tally {
     const struct model_budget *budget;
     struct model_budget_pods pods;
     json_t *owners;            /* Maps an owner's UID to [reference, pod count]. */
-    json_t *replicas;          /* Maps a `replica_key` to what `add_to_replica` records. */
+    json_t *replicas;          /* Maps a `replica_key` to true if that replica is healthy. */
     wall_ms_t changed_wall_ms; /* When the readiness of a pod last changed. */
 };
 
@@ -103,32 +103,21 @@ static const char *replica_key(const json_t *pod, char key[static REPLICA_KEY_BY
     return key;
 }
 
+/* A replica is healthy if it has a healthy pod that will stay, and no eviction is on its way. */
 static void add_to_replica(struct tally *tally, const json_t *pod)
 {
+    const struct api *api = tally->api;
     char text[REPLICA_KEY_BYTES];
-    const char *key = replica_key(pod, text);
-    if (json_object_get(tally->replicas, key) == NULL)
-        json_object_set_new(tally->replicas, key, json_object());
-    json_t *replica = json_object_get(tally->replicas, key);
-    if (budget_pod_is_healthy(tally->api, pod))
-        json_object_set_new(replica, "healthy", json_string(field_text(pod, "metadata.uid")));
-    else if (budget_pod_is_evicted(tally->api, pod))
-        json_object_set(replica, budget_pod_is_terminating(pod) ? "evicted" : "evicting",
-                        json_true());
-}
-
-/* A replica has two pods while it moves to another node. The old one stops as soon as its node
- * hears that the new one is Ready, even if the new one has been evicted by then. */
-static bool replica_is_healthy(const struct api *api, const json_t *replica)
-{
     uint8_t uid[16];
-    if (!model_uid_parse(json_text(json_object_get(replica, "healthy")), uid) ||
-        json_object_get(replica, "evicting") != NULL)
-        return false;
-    if (json_object_get(replica, "evicted") == NULL)
-        return true;
-    const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, uid);
-    return assignment == NULL || !assignment->wants_move;
+    const char *key = replica_key(pod, text), *own_key = field_text(pod, "metadata.uid");
+    const bool may_have_stopped =
+        !string_equal(key, own_key) && model_uid_parse(own_key, uid) &&
+        core_is_evicting_replacement(api->host.core, api_now(api).boot_ms, uid);
+    if (!budget_pod_is_terminating(pod) && budget_pod_is_evicted(api, pod))
+        json_object_set(tally->replicas, key, json_false());
+    else if (budget_pod_is_healthy(api, pod) && !may_have_stopped &&
+             json_object_get(tally->replicas, key) == NULL)
+        json_object_set(tally->replicas, key, json_true());
 }
 
 static bool add_pod(void *context, json_t *pod)
@@ -175,7 +164,7 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
         tally.pods.wanted += wanted_of(api, namespace_name, entry);
     json_decref(tally.owners);
     JSON_OBJECT_FOREACH (key, replica, replicas)
-        tally.pods.healthy_count += replica_is_healthy(api, replica);
+        tally.pods.healthy_count += json_is_true(replica);
     if (changed_wall_ms != NULL && tally.changed_wall_ms > *changed_wall_ms)
         *changed_wall_ms = tally.changed_wall_ms;
     return model_budget_count(budget, &tally.pods);
@@ -213,7 +202,7 @@ void budget_find_match(struct api *api, const json_t *pod, struct match *ret_mat
     json_auto_t *replicas = json_object();
     ret_match->state = state_of(api, namespace_name, &ret_match->budget, replicas, NULL);
     ret_match->disrupts = budget_pod_is_healthy(api, pod) ||
-                          replica_is_healthy(api, json_object_get(replicas, replica_key(pod, key)));
+                          json_is_true(json_object_get(replicas, replica_key(pod, key)));
 }
 
 /* ---- Status */

@@ -186,6 +186,36 @@ START_TEST(evicting_the_new_pod_of_a_moving_replica_is_a_disruption)
 }
 END_TEST
 
+/* In case 1, the coordinator has also missed the start of the move. */
+START_TEST(a_moving_replica_stays_disrupted_after_its_evicted_pod_is_gone)
+{
+    given_pods();
+    again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":1"), 201);
+    struct wire_assignment old = remote_pod("web-old"), new = remote_pod("web-new"),
+                           third = remote_pod("web-third"), second = remote_pod("web-second");
+    rig_taint(&rig, true);
+    rig_turn(&rig, 10000);
+    old.ready = new.ready = third.ready = second.ready = true;
+    old.phase = new.phase = third.phase = second.phase = WIRE_POD_PHASE_RUNNING;
+    old.wants_move = _i == 0;
+    new.created_wall_ms += (uint64_t)_i;
+    second.slot.ordinal = (old.slot.ordinal + 1) % 3;
+    announce(&old);
+    announce(&new);
+    announce(&second);
+    expect_healthy(2);
+    rig_event(&rig, &(struct event){.kind = EVENT_EVICTION,
+                                    .eviction = &(struct eviction){.pod_uid = {'n'}}});
+    new.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    new.ready = false;
+    announce(&new);
+    again("GET", PODS "/web-new", NULL, 404);
+    again("POST", PODS "/web-second/eviction?dryRun=All", EVICTION, 429);
+    announce(&third);
+    again("POST", PODS "/web-second/eviction?dryRun=All", EVICTION, 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/disruption_budgets");
@@ -196,6 +226,8 @@ int main(void)
     tcase_add_test(tcase, eviction_fails_with_multiple_budgets);
     tcase_add_test(tcase, a_new_coordinator_waits_before_allowing_evictions);
     tcase_add_loop_test(tcase, evicting_the_new_pod_of_a_moving_replica_is_a_disruption, 0, 3);
+    tcase_add_loop_test(tcase, a_moving_replica_stays_disrupted_after_its_evicted_pod_is_gone, 0,
+                        2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -49,6 +49,40 @@ bool core_is_evicting(const struct core *core, boot_ms_t now_boot_ms,
     return false;
 }
 
+bool core_is_evicting_replacement(const struct core *core, boot_ms_t now_boot_ms,
+                                  const uint8_t pod_uid[static 16])
+{
+    const struct evictions *evictions = &core->evictions;
+    for (size_t i = first_current(evictions, now_boot_ms); i < evictions->count; i++) {
+        const struct evicted_pod *evicted = &evictions->items[i];
+        if (memcmp(evicted->replaced_uid, pod_uid, 16) != 0)
+            continue;
+        /* Only a later update can show that the move was canceled. */
+        const struct wire_assignment *old = store_assignment_of_pod(core->store, pod_uid);
+        if (old != NULL && (old->wants_move || old->seq == evicted->replaced_seq))
+            return true;
+    }
+    return false;
+}
+
+/* A replica has two pods while it moves to another node. The old one stops as soon as its node
+ * hears that the new one is Ready, even if the new one is gone by then. This node may have missed
+ * `wants_move`, so the age also identifies the old pod. */
+static void note_replaced_pod(const struct store *store, struct evicted_pod *evicted)
+{
+    const struct wire_assignment *found = store_assignment_of_pod(store, evicted->pod_uid);
+    if (found == NULL || found->wants_move)
+        return;
+    const struct wire_assignment pod = *found;
+    STORE_ASSIGNMENTS_FOREACH (old, store, .slot = &pod.slot)
+        if (old->template_hash == pod.template_hash &&
+            old->state == WIRE_ASSIGNMENT_STATE_RUNNING &&
+            (old->wants_move || old->created_wall_ms < pod.created_wall_ms)) {
+            memcpy(evicted->replaced_uid, old->pod_uid, sizeof(evicted->replaced_uid));
+            evicted->replaced_seq = old->seq;
+        }
+}
+
 static bool is_full(const struct evictions *evictions, boot_ms_t now_boot_ms)
 {
     return evictions->count - first_current(evictions, now_boot_ms) >= EVICTED_MAX;
@@ -90,7 +124,8 @@ void evictions_note(struct core *core, const struct eviction *eviction)
                 evictions->count * sizeof(evictions->items[0]));
     MEM_GROW(evictions->items, evictions->count, evictions->capacity);
     struct evicted_pod *evicted = &evictions->items[evictions->count++];
-    evicted->until_boot_ms = now_boot_ms + EVICTED_MS;
+    *evicted = (struct evicted_pod){.until_boot_ms = now_boot_ms + EVICTED_MS};
     memcpy(evicted->pod_uid, eviction->pod_uid, sizeof(evicted->pod_uid));
+    note_replaced_pod(core->store, evicted);
     ASSERT(evictions->count <= EVICTED_MAX);
 }

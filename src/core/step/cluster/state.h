@@ -34,6 +34,9 @@ struct evictions {
     struct evicted_pod {
         uint8_t pod_uid[16];
         boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
+        /* The pod that it was replacing, and the `seq` of that pod's assignment, or 0 if none. */
+        uint8_t replaced_uid[16];
+        uint64_t replaced_seq;
     } *items;
     size_t count, capacity;
 };
