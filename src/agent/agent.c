@@ -75,11 +75,11 @@
 static void on_datagram(void *context, const struct net_origin *from, struct bytes payload)
 {
     identity_close(context);
-    agent_step(context, &(struct event){.kind = EVENT_DATAGRAM,
-                                        .node = from->id,
-                                        .address = from->address,
-                                        .key_id = from->key_id,
-                                        .payload = payload});
+    agent_receive(context, &(struct event){.kind = EVENT_DATAGRAM,
+                                           .node = from->id,
+                                           .address = from->address,
+                                           .key_id = from->key_id,
+                                           .payload = payload});
 }
 
 static bool admits(void *context, uint64_t id)

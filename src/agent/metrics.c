@@ -6,6 +6,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/health.h"
 #include "src/agent/host_info.h"
+#include "src/agent/state/step.h"
 #include "src/agent/volumes/capture_report.h"
 #include "src/agent/volumes/usage/monitor.h"
 #include "transport/net.h"
@@ -59,6 +60,9 @@ static void metrics_counter_each(void *context, counter_each each, void *user)
     struct agent *agent = context;
     const struct net_stats *stats = net_stats(agent->net);
     each_datagram(stats, each, user);
+    each(user, &(struct api_counter){"datagrams_dropped",
+                                     "Datagrams that the agent was too busy to process.",
+                                     stepper_dropped_count(agent), false});
     each_stream(stats, each, user);
     each(user,
          &(struct api_counter){

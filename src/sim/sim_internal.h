@@ -33,6 +33,7 @@ enum sim_event_kind {
     SIM_API_TICK,        /* The API's timer expires. */
     SIM_CONNECTION,      /* Input arrives on one of the agent's API connections. */
     SIM_USER_CONNECTION, /* Likewise for a user, who does not depend on the agent. */
+    SIM_INBOX,           /* A slow agent turns to the datagrams that it has deferred. */
     SIM_CPU_IDLE,        /* A slow agent turns to its backlog. */
     SIM_BOOT,            /* The agent starts. */
     SIM_RESUME,          /* A paused agent resumes. */
@@ -160,6 +161,8 @@ struct sim_node {
     bool resumes_with_input;  /* After this stall, it reads its sockets before its timers. */
     struct sim_event *parked; /* Events that arrived while the agent was paused or busy. */
     size_t parked_count, parked_capacity;
+    struct inbox *inbox;
+    bool is_inbox_due; /* A SIM_INBOX is scheduled or parked. */
 };
 
 #define SIM_CPU_MILLI    UINT64_C(8000)

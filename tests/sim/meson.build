@@ -70,6 +70,8 @@ foreach name, options : {
   'finished-without-serving': '--nodes 4 --seed 3796 --edits',
   'old-pods-unknown-after-restart': '--nodes 4 --seed 3022 --edits',
   'surge-left-on-a-tainted-node': '--nodes 4 --seed 11837 --edits',
+  'ping-behind-gossip': '--nodes 15 --seed 25118428130205 --duration 200 --slow --no-faults',
+  'lease-behind-gossip': '--nodes 15 --seed 25118428140330 --duration 200 --slow --no-faults',
   'broken-repair': '--nodes 4 --seed 3107 --edits',
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
 }

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "model/kind.h"
 #include "shoal/identity.h"
+#include "shoal/inbox.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/json_pool.h"
@@ -36,6 +37,8 @@ struct stepper {
     struct effects effects;
     STAILQ_HEAD(, queued_effect) queue;
     uv_timer_t timer;
+    struct inbox *inbox;
+    uv_idle_t inbox_turn;
     struct deferred *deferred;
     size_t deferred_count, deferred_capacity;
     /* When the controllers were postponed, or 0 if they are not. */
@@ -342,7 +345,7 @@ static void step_once(struct agent *agent, const struct event *event)
     const struct instant now = system_now();
     pace_control(agent, now.boot_ms);
     struct event input = *event;
-    input.pauses_control = agent->stepper->control_paused_boot_ms != 0;
+    input.pauses_control = event->pauses_control || agent->stepper->control_paused_boot_ms != 0;
     input.traces_messages = agent->api != NULL && api_is_tracing(agent->api);
     core_step(agent->core, now, &input, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);
@@ -392,6 +395,28 @@ void agent_step(struct agent *agent, const struct event *event)
     agent_due(agent, WORK_API_DEADLINE);
 }
 
+static void on_inbox_turn(uv_idle_t *idle)
+{
+    struct agent *agent = idle->data;
+    struct event event;
+    while (inbox_take(agent->stepper->inbox, system_now().boot_ms, &event))
+        agent_step(agent, &event);
+    if (inbox_is_empty(agent->stepper->inbox))
+        uv_idle_stop(idle);
+}
+
+void agent_receive(struct agent *agent, const struct event *event)
+{
+    if (!inbox_defer(agent->stepper->inbox, system_now().boot_ms, event))
+        agent_step(agent, event);
+    uv_idle_start(&agent->stepper->inbox_turn, on_inbox_turn);
+}
+
+uint64_t stepper_dropped_count(const struct agent *agent)
+{
+    return inbox_dropped_count(agent->stepper->inbox);
+}
+
 bool agent_flush(struct agent *agent)
 {
     if (agent->stepper->deferred_count == 0)
@@ -411,6 +436,9 @@ void stepper_init(struct agent *agent)
     effects_init(&agent->stepper->effects);
     STAILQ_INIT(&agent->stepper->queue);
     agent_timer_init(agent, &agent->stepper->timer);
+    agent->stepper->inbox = inbox_new();
+    ASSERT(uv_idle_init(agent->loop, &agent->stepper->inbox_turn) == 0);
+    agent->stepper->inbox_turn.data = agent;
 }
 
 void stepper_free(struct agent *agent)
@@ -419,6 +447,7 @@ void stepper_free(struct agent *agent)
     while ((queued = stepper_take_effect(agent)) != NULL)
         queued_effect_free(queued);
     effects_fini(&agent->stepper->effects);
+    inbox_free(agent->stepper->inbox);
     mem_free(agent->stepper->deferred);
     mem_free(agent->stepper);
 }

@@ -42,6 +42,9 @@ void stepper_free(struct agent *agent);
 
 /* Must not be called while the core is processing an event; use `agent_defer` instead. */
 void agent_step(struct agent *agent, const struct event *event);
+/* Like `agent_step` for a datagram, which waits in the inbox if the agent is busy. */
+void agent_receive(struct agent *agent, const struct event *event);
+uint64_t stepper_dropped_count(const struct agent *agent);
 /* Queues an event for the caller to fill in. The result is valid until the next call. */
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind);
 /* Unless `check` is NULL, sends only to the node `caller`, if any, and gives the other addresses to

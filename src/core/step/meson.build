@@ -1,6 +1,7 @@
 step_lib = static_library('step', combine ? units : files(
     'controllers.c',
     'cluster_controllers.c',
+    'inbox.c',
     'limits.c',
     'problems.c',
     'local_pods.c',

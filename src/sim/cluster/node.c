@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "shoal/inbox.h"
 #include "shoal/volume_moves.h"
 #include "src/sim/checks/contents.h"
 #include "src/sim/cluster/api_host.h"
@@ -243,6 +244,8 @@ void node_boot(struct sim *sim, struct sim_node *node)
     queue_configure(sim, node, &config->self);
     models_configure(sim, node, &config->self);
     node->core = core_new(config, node_now(sim, node));
+    node->inbox = inbox_new();
+    node->is_inbox_due = false;
     mem_free(config);
     sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);
     sim_disk_restore(sim, node);
@@ -267,6 +270,8 @@ void node_kill_agent(struct sim *sim, struct sim_node *node)
     sim_api_stop(sim, node);
     core_free(node->core);
     node->core = NULL;
+    inbox_free(node->inbox);
+    node->inbox = NULL;
     node->services = NULL;
     node->stalled = false;
     sim_disk_die(sim, node);
@@ -310,6 +315,45 @@ static bool park(struct sim *sim, struct sim_node *node, const struct sim_event 
     return true;
 }
 
+static void run_timer(struct sim *sim, struct sim_node *node)
+{
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
+}
+
+/* The inbox gets its turn after the events that have arrived by then, as in the agent's loop. */
+static void plan_inbox(struct sim *sim, struct sim_node *node)
+{
+    node->is_inbox_due = true;
+    sim_schedule(sim, &(struct sim_event){.kind = SIM_INBOX,
+                                          .to = node->index,
+                                          .from = node->index,
+                                          .incarnation = node->incarnation,
+                                          .at_ms = node_time_ms(sim, node)});
+}
+
+static void run_inbox(struct sim *sim, struct sim_node *node)
+{
+    struct event event;
+    node->is_inbox_due = false;
+    while (inbox_take(node->inbox, node_now(sim, node).boot_ms, &event))
+        node_step(sim, node, &event);
+    if (!inbox_is_empty(node->inbox))
+        plan_inbox(sim, node);
+}
+
+static void receive_datagram(struct sim *sim, struct sim_node *node, const struct event *event)
+{
+    if (!inbox_defer(node->inbox, node_now(sim, node).boot_ms, event))
+        node_step(sim, node, event);
+    if (node->is_inbox_due)
+        return;
+    if (node_time_ms(sim, node) > sim->now_ms)
+        plan_inbox(sim, node);
+    else
+        run_inbox(sim, node);
+}
+
 static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
     struct event out = {
@@ -318,7 +362,13 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
     switch (event->kind) {
     case SIM_DATAGRAM:
         out.kind = EVENT_DATAGRAM;
-        break;
+        receive_datagram(sim, node, &out);
+        return;
+    case SIM_INBOX:
+        if (node->wake_at_ms <= sim->now_ms) /* Each iteration begins with the timers. */
+            run_timer(sim, node);
+        run_inbox(sim, node);
+        return;
     case SIM_STREAM:
         out.kind = EVENT_STREAM;
         break;
@@ -350,11 +400,9 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         out = (struct event){.kind = EVENT_PERSISTED, .sequence = event->number};
         break;
     default:
-        if (event->number != node->wake_number)
-            return;
-        node->wake_at_ms = BOOT_MS_NEVER;
-        out = (struct event){.kind = EVENT_TIMER};
-        break;
+        if (event->number == node->wake_number)
+            run_timer(sim, node);
+        return;
     }
     node_step(sim, node, &out);
 }
@@ -440,6 +488,7 @@ void node_fini(struct sim *sim, struct sim_node *node)
 {
     sim_api_stop(sim, node);
     core_free(node->core);
+    inbox_free(node->inbox);
     sim_pods_lose(node);
     node_lose_disk(sim, node);
     for (size_t i = 0; i < node->parked_count; i++)

@@ -15,9 +15,6 @@
 #define POLL_MS       10
 #define JOIN_MS_MAX   300000
 #define WRITES_COUNT  10
-/* Polls of the voters can saturate a slower node, so such an overload has to end. */
-#define SUSTAINED_STEP_US_MAX 15000
-#define OVERLOAD_MS           30000
 /* A concurrent write can arrive as a proposal, with a query for its confirmation, and in a page. */
 #define COPIES_PER_WRITE 3
 
@@ -92,8 +89,6 @@ static void prepare_join(struct sim *sim, struct join_round *round)
         node->link = (struct sim_link){.bytes_per_ms = 125u << 3 * prng_below(&sim->fault_prng, 4)};
         if (prng_below(&sim->fault_prng, 3) == 0)
             fault_slow_cpu(sim, node, &sim->fault_prng, JOIN_MS_MAX);
-        if (node->slow_step_us > SUSTAINED_STEP_US_MAX && node->slow_cpu_until_ms > sim->now_ms)
-            node->slow_cpu_until_ms = sim->now_ms + OVERLOAD_MS;
         if (prng_below(&sim->fault_prng, 3) == 0)
             fault_slow_sync(sim, node, &sim->fault_prng, JOIN_MS_MAX);
     }
