@@ -289,11 +289,16 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
         for (enum model_kind kind = 0; kind < MODEL_KINDS_COUNT; kind++)
             if (api_kind(model_kind_info(kind))->status == workload_status)
                 note_all(api, kind, namespace_name);
-    } else if (model_pod_mirror_read(pod, &mirror) && mirror.node == 0 &&
-               model_controller_of(pod, &owner) && model_key_parse(owner.key, &key) &&
-               core_get(api->host.core, owner.key) != NULL) {
-        note_changed(api, owner.key);
-        note_owners(api, owner.key, false);
+    } else if (model_pod_mirror_read(pod, &mirror)) {
+        /* The pod's owner does not lead to a Deployment if that ReplicaSet is gone. */
+        const struct store_object *workload =
+            store_object_by_uid(core_store(api->host.core), mirror.workload_uid);
+        if (workload == NULL || !model_key_parse(workload->key, &key))
+            return;
+        note_changed(api, workload->key);
+        note_adopters(api, workload);
+        if (model_controller_of(pod, &owner) && core_get(api->host.core, owner.key) != NULL)
+            note_changed(api, owner.key);
         note_counters(api, &key, mirror.template_hash);
     }
 }

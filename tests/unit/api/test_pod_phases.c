@@ -586,15 +586,13 @@ START_TEST(the_deletion_of_a_hidden_mirror_is_no_event)
 }
 END_TEST
 
-START_TEST(a_pod_that_arrives_together_with_its_mirror_is_added)
+/* Appends a Pending mirror of `remote`. */
+static void put_mirror(struct buf *records)
 {
-    struct buf bound = BUF_INIT, mirror = BUF_INIT, records = BUF_INIT;
+    buf_auto_t bound = BUF_INIT, mirror = BUF_INIT;
     struct wire_object object;
-    given_running(DEPLOYED);
-    given_pod_on_peer();
     ck_assert(core_pod_mirror(rig.core, &remote, &bound));
     model_pod_mirror_bind(bytes_of_buf(&bound), 0, bytes_of_string(""), &mirror);
-    buf_fini(&bound);
     wire_object_init(&object);
     object.key = bytes_of_string("pods/default/" PEER_POD);
     object.version = (struct wire_version){.hlc = rig.now.wall_ms << 16, .node = PEER_NODE};
@@ -602,16 +600,43 @@ START_TEST(a_pod_that_arrives_together_with_its_mirror_is_added)
     object.created_wall_ms = rig.now.wall_ms;
     object.body = bytes_of_buf(&mirror);
     memcpy(object.uid, remote.pod_uid, sizeof(object.uid));
-    wire_put_object(&records, &object);
+    wire_put_object(records, &object);
+}
+
+START_TEST(a_pod_that_arrives_together_with_its_mirror_is_added)
+{
+    struct buf records = BUF_INIT;
+    given_running(DEPLOYED);
+    given_pod_on_peer();
+    put_mirror(&records);
     remote.state = WIRE_ASSIGNMENT_STATE_STARTING;
     wire_put_assignment(&records, &remote);
     json_decref(watcher_take(&watch, NULL));
     deliver(&records);
-    buf_fini(&mirror);
     json_t *events = watcher_take(&watch, NULL);
     ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "ADDED");
     ck_assert_str_eq(field_text(json_array_get(events, 0), "object.metadata.name"), PEER_POD);
     json_decref(events);
+}
+END_TEST
+
+START_TEST(a_pending_pod_without_a_replica_set_changes_its_deployment)
+{
+    struct buf records = BUF_INIT;
+    given_running(DEPLOYED);
+    rig_hang_up(&watch);
+    watcher_open(&rig, &watch, DEPLOYMENTS, "", "");
+    rig_turn(&rig, 100);
+    given_pod_on_peer();
+    put_mirror(&records);
+    /* Rename the owner, whose name is the pod's without the suffix. */
+    const size_t name_bytes = (size_t)(strrchr(pod_name, '-') - pod_name);
+    for (char *owner;
+         (owner = memmem(records.data, records.size_bytes, pod_name, name_bytes)) != NULL;)
+        owner[0] = 'b';
+    json_decref(watcher_take(&watch, NULL));
+    deliver(&records);
+    ck_assert_uint_gt(events_count("a"), 0);
 }
 END_TEST
 
@@ -672,6 +697,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_arrives_together_with_its_mirror_is_added);
     tcase_add_loop_test(tcase, a_late_pod_gives_its_workload_a_revision_that_no_client_has_read, 0,
                         2);
+    tcase_add_test(tcase, a_pending_pod_without_a_replica_set_changes_its_deployment);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
