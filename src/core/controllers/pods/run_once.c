@@ -362,6 +362,9 @@ static bool reconcile_slot(const struct reconcile_context *ctx, struct control_w
 
     permit = permit_read(store, workload, ordinal); /* The store may have rejected a write. */
     const bool has_ended = is_given_up || permit.status != NULL;
+    if (workload->once.holder != permit.holder)
+        workload->once.holder_boot_ms = ctx->view->now.boot_ms;
+    workload->once.holder = permit.holder;
     once->is_examined = true;
     once->holds_unused = !is_given_up && !permit.is_used && permit.holder == contenders->self;
     once->is_closed = is_given_up || permit.is_used ||

@@ -32,6 +32,8 @@ struct once_state {
     bool applies;
     bool has_ended;
     uint64_t creator; /* As the permit of slot 0 records it; 0 if unknown. */
+    uint64_t holder;  /* Of a Pod's permit, as this node has known since `holder_boot_ms`. */
+    boot_ms_t holder_boot_ms;
     struct once_slot *slots;
     uint32_t slots_count;
     uint32_t next_ordinal; /* The slot at which an interrupted pass resumes. */
@@ -65,7 +67,7 @@ size_t once_permits_held(const struct control *control);
 
 /* Marks the assignment of a pod that did not survive this node's restart as failed. */
 void once_fail_lost(struct wire_assignment *assignment);
-/* Returns true if the node that holds the permit is no longer in the member list. The Pod then
+/* Returns true if the node that holds the permit is not in the member list. If that lasts, the Pod
  * counts as failed. */
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
 /* These return a new object with the "phase", "reason", "message" and "nodeName" of a Pod that has

@@ -6,6 +6,10 @@
 #include "src/core/controllers/status/permits.h"
 #include "src/core/controllers/status/pod_record.h"
 
+/* A permit can arrive this much earlier than the record of its holder, as when that node has joined
+ * on the other side of a partition. */
+#define UNKNOWN_HOLDER_MS 60000
+
 /* Returns "" for bytes that are not UTF-8. */
 static json_t *text_json(struct bytes text)
 {
@@ -69,7 +73,9 @@ void once_status(const struct control_view *view, const struct control_workload 
         verdict->is_set ? slice_parse(verdict->status) : json_incref(permit.status);
     if (known == NULL)
         known = once_status_recorded(view, workload->uid);
-    if (known == NULL && !permit.is_deleted && once_is_abandoned(view, &permit))
+    const bool is_overdue = workload->once.holder == permit.holder &&
+                            view->now.boot_ms >= workload->once.holder_boot_ms + UNKNOWN_HOLDER_MS;
+    if (known == NULL && !permit.is_deleted && is_overdue && once_is_abandoned(view, &permit))
         known = once_status_failed(view, permit.holder, STORE_REASON_NODE_LOST,
                                    "the node is no longer in the cluster");
     json_object_update(status, known);

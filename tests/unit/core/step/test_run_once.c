@@ -313,6 +313,18 @@ static void write_permit(size_t peer, int step, size_t holder)
     cluster_run(&c, 3000);
 }
 
+START_TEST(a_permit_that_precedes_the_record_of_its_holder_does_not_fail_the_pod)
+{
+    start(1, true);
+    apply_pod(0, "i");
+    cluster_run(&c, 60000);
+    write_permit(0, 10, 1);
+    expect_status(0, "", "");
+    cluster_run(&c, 60000);
+    expect_status(0, "Failed", "NodeLost");
+}
+END_TEST
+
 /* Peer 0 hands the permit to a peer that is down, and an older handover to peer 0 overwrites it.
  * Each of the two then takes the other for the holder. The iterations vary the holder, because the
  * coordinator's view matters, and whether peer 0 is still there to repeat its handover. */
@@ -728,6 +740,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_deleted_pod_fails_when_its_node_is_lost, 0, 2);
     tcase_add_test(tcase, a_pod_that_succeeds_after_its_verdict_stays_failed);
     tcase_add_loop_test(tcase, orphaning_starts_no_pod_that_lacks_its_permit, 0, 2);
+    tcase_add_test(tcase, a_permit_that_precedes_the_record_of_its_holder_does_not_fail_the_pod);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);
