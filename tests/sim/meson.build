@@ -74,6 +74,7 @@ foreach name, options : {
   'lease-behind-gossip': '--nodes 15 --seed 25118428140330 --duration 200 --slow --no-faults',
   'broken-repair': '--nodes 4 --seed 3107 --edits',
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
+  'unused-place-skews-the-spread': '--nodes 4 --seed 25118428130032 --duration 30',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach

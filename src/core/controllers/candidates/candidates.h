@@ -72,6 +72,9 @@ struct preferences {
     size_t allowed_count;      /* Includes the nodes that lack only room. */
     boot_ms_t retry_boot_ms;   /* When the list may grow unannounced, or BOOT_MS_NEVER. */
     uint32_t rejections_count; /* Nodes that recently failed to start the pod. */
+    /* This node, or one that would spread the replicas better, lacks room only because of the
+     * places of earlier pods. Those may start elsewhere. */
+    bool is_provisional;
 };
 struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,

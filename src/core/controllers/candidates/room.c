@@ -127,6 +127,19 @@ struct place_room room_on_node(const struct control *control, const struct contr
     return place_queue_room(control->queue, &seeker, node);
 }
 
+/* Returns this node's entry. Its `node` is 0 if the pod may not run here, or the node is full. */
+static struct place_candidate find_own_candidate(const struct control *control,
+                                                 const struct place_seeker *seeker,
+                                                 const struct preferences *list)
+{
+    const struct place_room room = place_queue_room(control->queue, seeker, control->config.node);
+    for (size_t i = 0; i < list->allowed_count && (room.places_count > 0 || room.ahead != NULL);
+         i++)
+        if (list->nodes[i].node == control->config.node)
+            return list->nodes[i];
+    return (struct place_candidate){.node = 0};
+}
+
 void room_filter(const struct reconcile_context *ctx, const struct control_workload *workload,
                  const struct model_workload *spec, uint32_t ordinal, struct preferences *list)
 {
@@ -136,11 +149,16 @@ void room_filter(const struct reconcile_context *ctx, const struct control_workl
     list->allowed_count = list->count;
     list->count = list->preferred_count = 0;
     ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
+    const struct place_candidate own = find_own_candidate(ctx->control, &seeker, list);
     for (size_t i = 0; i < list->allowed_count; i++) {
         struct place_candidate candidate = list->nodes[i];
         const struct place_room room =
             is_ignored ? (struct place_room){.places_count = UINT32_MAX}
                        : place_queue_room(ctx->control->queue, &seeker, candidate.node);
+        const bool spreads_better = i < preferred_count && candidate.points >= own.points &&
+                                    candidate.replicas < own.replicas;
+        if (room.ahead != NULL && !room.is_reserved)
+            list->is_provisional |= candidate.node == own.node || spreads_better;
         if (room.places_count == 0)
             continue;
         candidate.places_count = room.places_count;

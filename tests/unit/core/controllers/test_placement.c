@@ -140,6 +140,30 @@ START_TEST(replicas_are_spread_when_placed_and_rescheduled)
 }
 END_TEST
 
+static void apply_pair_without(size_t index, uint32_t number, int image, const char *cpu)
+{
+    world_cordon(&world, index, true);
+    world_apply_other(&world, 0, number,
+                      &(struct world_spec){.replicas = 2, .image = image, .cpu = cpu});
+    world_run(&world, 500);
+    world_cordon(&world, index, false);
+}
+
+/* Depending on the UIDs, the plan gives the rest of node 2 to the older workload. Its pod then
+ * starts on node 1, which has no replica of it. */
+START_TEST(a_place_that_an_earlier_pod_leaves_unused_does_not_skew_the_spread)
+{
+    world_fini(&world);
+    world_init(&world, 3);
+    apply_pair_without(1, 10 + (uint32_t)_i / 2, 1, "2");
+    apply_pair_without(2, _i % 2 == 0 ? 1 : 100, 2, "1");
+    world_kill(&world, 0);
+    world_run(&world, 1000);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 4);
+    ck_assert_uint_eq(most_together(2), 1);
+}
+END_TEST
+
 /* Different successors fill several slots of one workload concurrently. */
 START_TEST(two_concurrent_failures_do_not_colocate_replicas)
 {
@@ -893,6 +917,8 @@ int main(void)
     tcase_add_test(tcase, an_edit_keeps_a_waiting_workload_in_the_queue);
     tcase_add_test(tcase, a_replica_enters_the_queue_when_the_room_vanishes);
     tcase_add_loop_test(tcase, a_sample_never_delays_a_node_whose_turn_is_near, 0, 2);
+    tcase_add_loop_test(tcase, a_place_that_an_earlier_pod_leaves_unused_does_not_skew_the_spread,
+                        0, 12);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
