@@ -82,6 +82,7 @@ test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--qu
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep]), suite: 'property', timeout: 120)
 test('sim/determinism', executable('test_sim_determinism', 'test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
 test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')
+test('sim/queue-order', executable('test_sim_queue_order', 'test_queue_order.c', dependencies: [sim_dep, step_dep, register_dep, http1_dep, api_dep, check_dep]), suite: 'unit')
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'joins', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']

@@ -85,6 +85,10 @@ bool view_fits(const struct queue_view *view, const struct view_entry *entry,
 void views_trace(struct sim *sim);
 
 /* ---- queue_checks.c */
+/* Returns a workload that was due for the place that `taker` got on `here`, or NULL. Further ranks
+ * of `taker` took `later_units` there in the same step. Modifies `here`. */
+const struct queued *queue_find_displaced(struct queue_view *view, struct view_node *here,
+                                          const struct queued *taker, int32_t later_units);
 /* Call after each effect of a core. Does nothing in other modes. */
 void queue_check_effect(struct sim *sim, struct sim_node *node, const struct effect *effect);
 /* Call once per second. If the cluster `is_settled`, no pod can be on its way to a node. */

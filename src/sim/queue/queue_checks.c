@@ -113,11 +113,10 @@ static int32_t later_rank_units(const struct sim_node *node, const struct queued
     return count > 1 ? (int32_t)((count - 1) * taker->units) : 0;
 }
 
-static void check_order(struct sim *sim, const struct sim_node *node, const struct queued *taker)
+const struct queued *queue_find_displaced(struct queue_view *view, struct view_node *here,
+                                          const struct queued *taker, int32_t later_units)
 {
-    MEM_AUTO struct queue_view *view = view_read(sim, node);
-    struct view_node *here = &view->nodes[node->index];
-    const int32_t reported = here->reported, later_units = later_rank_units(node, taker);
+    const int32_t reported = here->reported;
     VIEW_FOREACH (entry, view) {
         /* A gang that has begun still comes after higher priorities and lost replicas. */
         const bool is_overtaken =
@@ -126,9 +125,19 @@ static void check_order(struct sim *sim, const struct sim_node *node, const stru
         if (entry->waits && view_allows(here, entry->workload) &&
             precedes(view, entry->workload, taker) &&
             (lacks_place(view, entry->workload, taker) || displaces_head(view, entry, taker, here)))
-            sim_break(sim, "invariant 263: m%u gives %s a place for which %s was due", node->index,
-                      taker->key, entry->workload->key);
+            return entry->workload;
     }
+    return NULL;
+}
+
+static void check_order(struct sim *sim, const struct sim_node *node, const struct queued *taker)
+{
+    MEM_AUTO struct queue_view *view = view_read(sim, node);
+    const struct queued *displaced =
+        queue_find_displaced(view, &view->nodes[node->index], taker, later_rank_units(node, taker));
+    if (displaced != NULL)
+        sim_break(sim, "invariant 263: m%u gives %s a place for which %s was due", node->index,
+                  taker->key, displaced->key);
 }
 
 /* A node decides on a start when it creates the assignment. */
