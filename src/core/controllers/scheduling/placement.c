@@ -32,6 +32,14 @@ static bool is_first_pod(const struct control_workload *workload, const struct v
            !workload->slots[vacancy->ordinal].was_assigned;
 }
 
+/* Returns the time until which the workload's lost old pods go first, or 0 if it has none. */
+static boot_ms_t restore_end(const struct control_view *view,
+                             const struct control_workload *workload)
+{
+    const boot_ms_t lost_boot_ms = workload->base_lost_boot_ms;
+    return lost_boot_ms != 0 ? lost_boot_ms + stretched_ms(view, 2 * RESTORE_DELAY_MS) : 0;
+}
+
 /* Returns when the vacancy may be filled at the earliest. */
 static boot_ms_t open_time(const struct control_view *view, const struct control_workload *workload,
                            const struct vacancy *vacancy)
@@ -40,10 +48,8 @@ static boot_ms_t open_time(const struct control_view *view, const struct control
         return vacancy->since_boot_ms + stretched_ms(view, RESTORE_DELAY_MS);
     boot_ms_t boot_ms = vacancy->since_boot_ms;
     /* Lost old pods go first, or a template that may be broken would take their room. */
-    if (workload->base_lost_boot_ms != 0 &&
-        slot_history(workload, vacancy->ordinal).template_hash != vacancy->template_hash)
-        boot_ms = max_u64(boot_ms,
-                          workload->base_lost_boot_ms + stretched_ms(view, 2 * RESTORE_DELAY_MS));
+    if (slot_history(workload, vacancy->ordinal).template_hash != vacancy->template_hash)
+        boot_ms = max_u64(boot_ms, restore_end(view, workload));
     return vacancy->template_hash == workload->template_hash
                ? max_u64(boot_ms, deaths_pause_end(workload, view->now.boot_ms))
                : boot_ms;
@@ -243,10 +249,30 @@ static bool awaits_rivals(const struct reconcile_context *ctx, struct control_wo
     return false;
 }
 
+/* Returns true while this workload's pods could repel lost old pods of a higher priority. The queue
+ * keeps only their resources during RESTORE_DELAY_MS. */
+static bool awaits_restores(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    const struct control_view *view = ctx->view;
+    if (workload->vacancies_count == 0 || !affinity_applies(ctx->control, view, workload))
+        return false;
+    for (struct control_workload *other = unfinished_from(ctx->control, ""); other != NULL;
+         other = unfinished_after(other)) {
+        if (other == workload || restore_end(view, other) <= view->now.boot_ms)
+            continue;
+        const struct pod_profile *old = profile_find(other, other->stable.template_hash, 0);
+        if ((old != NULL ? old->priority : other->priority) > workload->priority &&
+            (affinity_may_select(view, other, workload, true) ||
+             affinity_may_select(view, workload, other, true)))
+            return !workload_has_reached(ctx, workload, restore_end(view, other));
+    }
+    return false;
+}
+
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {
-    if (ctx->view->leaving || awaits_rivals(ctx, workload))
+    if (ctx->view->leaving || awaits_rivals(ctx, workload) || awaits_restores(ctx, workload))
         return;
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];
