@@ -72,6 +72,7 @@ foreach name, options : {
   'surge-left-on-a-tainted-node': '--nodes 4 --seed 11837 --edits',
   'ping-behind-gossip': '--nodes 15 --seed 25118428130205 --duration 200 --slow --no-faults',
   'lease-behind-gossip': '--nodes 15 --seed 25118428140330 --duration 200 --slow --no-faults',
+  'restart-before-the-volume-is-leased': '--nodes 15 --seed 21 --duration 200 --slow --no-faults',
   'broken-repair': '--nodes 4 --seed 3107 --edits',
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
   'unused-place-skews-the-spread': '--nodes 4 --seed 25118428130032 --duration 30',

@@ -196,6 +196,17 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
         max_u64(volume->until_boot_ms, volume->read_boot_ms + LEASE_MS - LEASE_DRIFT_MS);
 }
 
+/* Pods get deadlines before `leased` is set, and the previous agent may have died in between. They
+ * cannot wait for a write on slow disks, so the first extension resumes the lease. */
+static void resume_if_extended(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    if (volume->tenure != TENURE_UNCONFIRMED || !ctx->view->is_synced ||
+        volume->until_boot_ms <= ctx->view->now.boot_ms + LEASE_STOP_MS)
+        return;
+    volume->fenced_disk_sequence = ctx->view->disk_requested;
+    tenure_set(volume, TENURE_RESUMING);
+}
+
 /* `disk_requested` lacks the writes of the current call, which may have created the plan. */
 static void note_plan(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
@@ -340,6 +351,7 @@ static void hold(const struct reconcile_context *ctx, struct tracked_volume *vol
         tenure_set(volume, tenure_is_confirmed(volume) ? TENURE_LEASED : TENURE_RESUMING);
     if (has_written)
         note_write(ctx, volume);
+    resume_if_extended(ctx, volume);
     update_idle_period(ctx, volume);
     if (volume->claim_state == CLAIM_DELETED)
         return;
