@@ -2,9 +2,9 @@
 #define SHOAL_KEPT_PORTS_H
 
 #include "shoal/core.h"
+#include "store/kept_ports.h"
 
-/* Returns the namespace whose recently deleted Service had a port on the nodes, or NULL.
- * `protocol` is an `enum model_protocol`. */
-const char *core_port_owner(const struct core *core, uint8_t protocol, uint16_t port);
+/* Returns `store_kept_port` for the current time. `protocol` is an `enum model_protocol`. */
+const struct kept_port *core_kept_port(const struct core *core, uint8_t protocol, uint16_t port);
 
 #endif

@@ -56,31 +56,23 @@ _port_of_a_namespace_stays() {
 _port_is_refused() { expect_match "port $2" 'had another owner' "$(_port_balancer "$1" "$2" | _port_tenant "$1" apply -f - 2>&1)"; }
 _port_of_a_deleted_service_stays() {
     local port
-    _port_balancer bank 443 | _port_tenant bank apply -f -
+    _port_balancer bank 443 | machine_exec m1 shoal apply -f -
     _port_leads_to 443 bank
     expect_soon 45 "the node has saved the owner" machine_exec m1 grep -q ' 443 bank$' /var/lib/shoal/ports
     _port_ingress a | _port_tenant shop apply -f -
     _port_tenant bank delete service port-443 port-5432
     _port_status_shows 'the HTTP or HTTPS port is in use'
     _port_is_refused shop 5432
-    for port in 443 5432; do
-        _port_balancer bank "$port" | _port_tenant bank apply -f -
-        _port_leads_to "$port" bank
-    done
-    expect_soon 45 "the proxy owns its port" machine_exec m1 grep -q '^3 .* 80 shop$' /var/lib/shoal/ports
+    _port_balancer bank 443 | machine_exec m1 shoal apply -f -
+    _port_balancer bank 5432 | _port_tenant bank apply -f -
+    for port in 443 5432; do _port_leads_to "$port" bank; done
     _port_tenant shop delete ingress a
-    _port_is_refused bank 80
-}
-
-_port_moves_from_an_ingress_to_a_service() {
-    _port_server shop web 22 1 | _port_tenant shop apply -f -
-    _port_balancer shop 80 | _port_tenant shop apply -f -
-    _port_leads_to 80 shop
-    _port_tenant shop delete service port-80
+    expect_match "port 80" 'serves the Ingresses' "$(_port_balancer bank 80 | _port_tenant bank apply -f - 2>&1)"
 }
 
 _port_of_the_host_stays() {
     local port
+    _port_server shop web 22 1 | _port_tenant shop apply -f -
     # The host's server starts just after the proxy has closed the port.
     _port_ingress a | _port_tenant shop apply -f -
     expect_soon 45 "the proxy listens" machine_exec m2 curl -so /dev/null -m 3 "http://$(machine_address m1)/"
@@ -152,6 +144,5 @@ case_each_port_of_a_node_has_one_owner() {
     _port_tenants_create
     _port_of_a_namespace_stays
     _port_of_a_deleted_service_stays
-    _port_moves_from_an_ingress_to_a_service
     _port_of_the_host_stays
 }

@@ -483,7 +483,7 @@ static bool is_synced(const struct ingress_proxy *ingress_proxy)
 static bool is_handed_over(const struct agent *agent, uint16_t port)
 {
     char owner[PODNET_NAMESPACE_BYTES] = "";
-    podnet_find_port_owner(agent->podnet, IPPROTO_TCP, port, "", owner);
+    podnet_find_port_owner(agent->podnet, IPPROTO_TCP, port, owner);
     return services_routes_may_take_port(core_services(agent->core), owner);
 }
 
@@ -494,10 +494,6 @@ static bool choose_ports(struct ingress_proxy *ingress_proxy)
     const struct services *services = core_services(ingress_proxy->agent->core);
     const uint16_t *all = services_ingress_ports(services);
     bool changed = false;
-    char served[PODNET_NAMESPACE_BYTES];
-    if (ingress_proxy->agent->podnet != NULL &&
-        services_routes_namespace(services, served, sizeof(served)))
-        podnet_note_proxy_namespace(ingress_proxy->agent->podnet, served);
     for (size_t i = 0; i < 2; i++) {
         bool open = ingress_proxy->agent->serves_http && !ingress_proxy->agent->leaves &&
                     services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;

@@ -70,7 +70,7 @@ enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
     const struct agent *agent = context;
     char owner[PODNET_NAMESPACE_BYTES];
     if (agent->podnet == NULL ||
-        !podnet_find_port_owner(agent->podnet, ip_protocols[protocol], port, namespace_name, owner))
+        !podnet_find_port_owner(agent->podnet, ip_protocols[protocol], port, owner))
         return API_PORT_FREE;
     return string_equal(owner, namespace_name) ? API_PORT_OWN : API_PORT_FOREIGN;
 }

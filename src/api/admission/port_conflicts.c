@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "api/host/node.h"
 #include "api/ingress.h"
 #include "api/tenants.h"
 #include "base/memory.h"
@@ -16,12 +15,15 @@
 #include "service/ingress.h"
 #include "service/port_requests.h"
 #include "shoal/gateways.h"
+#include "shoal/kept_ports.h"
 #include "shoal/quarantine.h"
+#include "src/api/auth/authorize.h"
 #include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"
 
 struct write_check {
     struct api *api;
+    const struct access_user *user;
     bool is_by_owner;
     struct core *core;
     const char *key, *namespace_name, *name;
@@ -29,22 +31,32 @@ struct write_check {
     struct buf reason; /* Empty if the write is allowed. */
 };
 
-static bool is_ingress_port(const struct services *services, enum model_protocol protocol,
-                            uint16_t port)
+static bool is_trusted_namespace(const struct core *core, const char *namespace_name)
 {
-    const uint16_t *ports = services_ingress_ports(services);
-    return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    TEXT_FORMAT(key, "namespaces//%s", namespace_name);
+    const struct store_object *object = core_get(core, key);
+    return object != NULL && api_namespace_is_trusted(object->body);
 }
 
-/* Returns true if tenants' Ingresses wait for a TCP port that the namespace has just had. */
-static bool may_return_to_port(struct api *api, const char *namespace_name, uint16_t port)
+static bool is_confined_writer(struct api *api, const struct access_user *user,
+                               const char *namespace_name)
 {
-    const struct services *services = core_services(api->host.core);
-    return services_have_routes(services) &&
-           api_host_port_owner(&api->host, namespace_name, MODEL_PROTOCOL_TCP, port) ==
-               API_PORT_OWN &&
-           services_at_port(services, MODEL_PROTOCOL_TCP, port) == NULL &&
-           services_routes_are_by_tenants(services);
+    /* No namespace has this name, so only a permission for all of them applies. */
+    static const struct access_attrs everywhere = {.verb = "create",
+                                                   .group = "",
+                                                   .resource = "services",
+                                                   .subresource = "",
+                                                   .namespace_name = "*",
+                                                   .name = ""};
+    return !access_may(api, user, &everywhere) &&
+           !is_trusted_namespace(api->host.core, namespace_name);
+}
+
+/* Returns true if the Service uses its own ports on the addresses of the nodes. */
+static bool listens_on_nodes(const struct model_service *spec)
+{
+    return spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0;
 }
 
 static bool is_api_port(struct write_check *check, const struct model_host_port *port)
@@ -141,16 +153,26 @@ static struct bytes body_before_write(struct api *api, const struct model_object
 bool exposure_record_service(struct api_request *request, const struct model_object *object,
                              json_t *json)
 {
-    const struct port_request now = {api_now(request->api).wall_ms,
-                                     !access_is_owner(&request->user)};
+    struct api *api = request->api;
+    const char *namespace_name = object->key.namespace_name;
+    const struct port_request now = {api_now(api).wall_ms, !access_is_owner(&request->user),
+                                     is_confined_writer(api, &request->user, namespace_name)};
     const struct bytes after = model_object_body(object);
-    const struct services *services = core_services(request->api->host.core);
-    json_t *record = service_record_requests(body_before_write(request->api, object), after, now);
-    for (size_t i = 0; i < 2; i++) {
-        const uint16_t port = services_ingress_ports(services)[i];
-        if (may_return_to_port(request->api, object->key.namespace_name, port))
-            record = service_record_return(services, after, port, now.is_by_tenant, record);
+    struct model_service spec;
+    if (model_service_decode(after, &spec, &ERROR_INIT) < 0)
+        return false;
+    json_t *record = service_record_requests(body_before_write(api, object), after, now);
+    for (size_t i = 0; i < spec.ports_count; i++) {
+        const struct model_service_port *port = &spec.ports[i];
+        const uint16_t numbers[] = {port->node_port, listens_on_nodes(&spec) ? port->port : 0};
+        for (size_t j = 0; j < 2; j++)
+            if (numbers[j] != 0 &&
+                service_may_return(api, namespace_name, port->protocol, numbers[j]))
+                record = service_record_return(
+                    core_kept_port(api->host.core, (uint8_t)port->protocol, numbers[j]), now,
+                    record);
     }
+    model_service_fini(&spec);
     return json_object_set_new(json, "shoal", record) == 0;
 }
 
@@ -163,17 +185,11 @@ bool exposure_record_ingress(struct api_request *request, const struct model_obj
                            ingress_record_request(body_before_write(request->api, object),
                                                   !access_is_owner(&request->user), json);
     return ingress_record_hosts(core_services(request->api->host.core), key,
-                                model_object_body(object), json) ||
+                                model_object_body(object), api_now(request->api).wall_ms, json) ||
            is_marked;
 }
 
 /* ---- LoadBalancer Services */
-
-/* Returns true if the Service uses its own ports on the addresses of the nodes. */
-static bool listens_on_nodes(const struct model_service *spec)
-{
-    return spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0;
-}
 
 static bool wants_port(const struct service *service, const struct model_service_port *port)
 {
@@ -184,14 +200,6 @@ static bool wants_port(const struct service *service, const struct model_service
             service->spec->ports[i].protocol == port->protocol)
             return true;
     return false;
-}
-
-static bool is_in_trusted_namespace(const struct write_check *check)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    TEXT_FORMAT(key, "namespaces//%s", check->namespace_name);
-    const struct store_object *object = core_get(check->core, key);
-    return object != NULL && api_namespace_is_trusted(object->body);
 }
 
 /* Rejects a tenant's request for a port that has an owner on all nodes. The request would only
@@ -205,19 +213,31 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
         buf_printf(&check->reason,
                    "port %u on the nodes is used by Service %s/%s; use another port", port,
                    holder->namespace_name, holder->name);
-    else if (holder == NULL && is_ingress_port(services, protocol, port) &&
-             services_have_routes(services) &&
-             !may_return_to_port(check->api, check->namespace_name, port))
+    else if (holder == NULL && services_is_ingress_port(services, protocol, port) &&
+             services_have_routes(services))
         buf_printf(&check->reason,
                    "port %u on the nodes serves the Ingresses; use an Ingress or another port",
                    port);
-    else if (holder == NULL &&
-             service_port_is_kept(check->api, check->namespace_name, protocol, port) &&
-             !is_in_trusted_namespace(check))
+    else if (service_port_is_kept(check->api, check->namespace_name, protocol, port) &&
+             !is_trusted_namespace(check->core, check->namespace_name))
         buf_printf(&check->reason,
                    "port %u on the nodes had another owner in the last 15 minutes; wait, or use "
                    "another port",
                    port);
+}
+
+/* On a port of the proxy, a Service would get the requests for the hosts of all namespaces. */
+static void check_service_port(struct write_check *check, enum model_protocol protocol,
+                               uint16_t port)
+{
+    if (services_is_ingress_port(core_services(check->core), protocol, port) &&
+        is_confined_writer(check->api, check->user, check->namespace_name))
+        buf_printf(&check->reason,
+                   "port %u on the nodes serves the Ingresses of all namespaces; use an Ingress or "
+                   "another port, or have a cluster administrator create the Service",
+                   port);
+    else if (!service_may_return(check->api, check->namespace_name, protocol, port))
+        check_port_is_free(check, protocol, port);
 }
 
 static void check_service(struct write_check *check)
@@ -231,11 +251,11 @@ static void check_service(struct write_check *check)
     for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++) {
         const struct model_service_port *port = &spec.ports[i];
         if (listens_on_nodes(&spec) && !wants_port(stored, port))
-            check_port_is_free(check, port->protocol, port->port);
+            check_service_port(check, port->protocol, port->port);
         /* Allocation has dealt with a node port that is in use. */
         if (port->node_port != 0 && check->reason.size_bytes == 0 &&
             services_at_port(core_services(check->core), port->protocol, port->node_port) == NULL)
-            check_port_is_free(check, port->protocol, port->node_port);
+            check_service_port(check, port->protocol, port->node_port);
     }
     model_service_fini(&spec);
 }
@@ -258,7 +278,7 @@ static void check_host_port(struct write_check *check, const struct model_worklo
                             const struct model_host_port *port)
 {
     const struct services *services = core_services(check->core);
-    if (is_ingress_port(services, port->protocol, port->port))
+    if (services_is_ingress_port(services, port->protocol, port->port))
         buf_printf(&check->reason,
                    "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
                    "use it; use an Ingress or another port",
@@ -340,6 +360,7 @@ bool exposure_allows(struct api_request *request, const char *key,
 {
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     struct write_check check = {.api = request->api,
+                                .user = &request->user,
                                 .is_by_owner = access_is_owner(&request->user),
                                 .core = request->api->host.core,
                                 .key = key,

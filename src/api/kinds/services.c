@@ -18,6 +18,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/implied.h"
 #include "service/limits.h"
+#include "service/port_requests.h"
 #include "service/service.h"
 #include "shoal/kept_ports.h"
 #include "src/api/floating/floating.h"
@@ -256,13 +257,17 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
 bool service_port_is_kept(struct api *api, const char *namespace_name, enum model_protocol protocol,
                           uint16_t port)
 {
-    const enum api_port_owner owner =
-        api_host_port_owner(&api->host, namespace_name, protocol, port);
-    if (owner != API_PORT_FREE)
-        return owner == API_PORT_FOREIGN;
-    /* This node may never have served the Service. */
-    const char *last = core_port_owner(api->host.core, (uint8_t)protocol, port);
-    return last != NULL && !string_equal(last, namespace_name);
+    const struct kept_port *kept = core_kept_port(api->host.core, (uint8_t)protocol, port);
+    if (kept != NULL)
+        return !string_equal(kept->namespace_name, namespace_name);
+    return api_host_port_owner(&api->host, namespace_name, protocol, port) == API_PORT_FOREIGN;
+}
+
+bool service_may_return(struct api *api, const char *namespace_name, enum model_protocol protocol,
+                        uint16_t port)
+{
+    return services_may_return(table_of(api), namespace_name,
+                               core_kept_port(api->host.core, (uint8_t)protocol, port));
 }
 
 /* Allocates a node port that no other port in this document uses, and no namespace keeps. */
@@ -500,10 +505,12 @@ static bool check_ports(struct api_request *request, const struct writing *writi
                 services_at_port(writing->services, protocol_of(port), (uint16_t)numbers[j]);
             TEXT_FORMAT(field, "spec.ports[%zu].nodePort", i);
             TEXT_FORMAT(value, "%lld", (long long)numbers[j]);
-            if (is_another(writing, other) && j == 0)
-                return reject(request, field, value, other->namespace_name, other->name);
-            if (!is_another(writing, other))
+            if (!is_another(writing, other) ||
+                service_may_return(writing->api, writing->namespace_name, protocol_of(port),
+                                   (uint16_t)numbers[j]))
                 continue;
+            if (j == 0)
+                return reject(request, field, value, other->namespace_name, other->name);
             buf_auto_t warning = BUF_INIT;
             buf_printf(&warning,
                        "port %s on the nodes is already used by Service %s/%s; use this Service's "

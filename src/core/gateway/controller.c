@@ -19,6 +19,7 @@
 #include "model/validation/canonical.h"
 #include "service/floating.h"
 #include "service/ingress.h"
+#include "service/port_requests.h"
 #include "src/core/gateway/status.h"
 #include "store/hlc.h"
 #include "store/objects.h"
@@ -49,12 +50,15 @@ struct status_write {
 struct gateways {
     uint64_t node;
     const struct acme_host *host;
-    bool is_in_use; /* An object of the Gateway API has been seen. */
+    bool is_in_use;       /* An object of the Gateway API has been seen. */
+    bool has_seen_claims; /* Or an Ingress. */
     bool is_writer;
+    bool has_new_claims; /* Since the outranked ones were last queued. */
     boot_ms_t due_boot_ms, rest_boot_ms;
     /* The rest is used only by the writer. */
     uint64_t revision; /* See `services_each_changed_ingress`. */
     json_t *queue;     /* The keys of the objects to check, in order. */
+    json_t *outranked; /* The keys in `queue` whose claims may need new dates. */
     json_t *addresses;
     struct status_write writes[WRITES_MAX];
 };
@@ -75,6 +79,13 @@ static void enqueue(void *context, const char *key)
         json_object_set_new_nocheck(gateways->queue, key, json_true());
 }
 
+static bool affects_claims(const char *key)
+{
+    return string_has_prefix(key, "ingresses.networking.k8s.io/") ||
+           string_has_prefix(key, "ingressclasses.networking.k8s.io/") ||
+           model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT;
+}
+
 void gateways_object_changed(struct gateways *gateways, const struct store *store, const char *key,
                              boot_ms_t now_boot_ms)
 {
@@ -85,19 +96,22 @@ void gateways_object_changed(struct gateways *gateways, const struct store *stor
     char subject[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *status =
         gateways->is_writer && model_status_is_key(key) ? store_object(store, key) : NULL;
+    const bool has_claims = affects_claims(key);
+    gateways->has_seen_claims |= has_claims;
+    gateways->has_new_claims |= has_claims;
     if (status != NULL && model_status_subject(status->body, subject))
         key = subject;
     const bool is_gateway_api = model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT;
     gateways->is_in_use |= is_gateway_api;
     const struct model_kind_info *kind = gateways->is_in_use ? model_key_kind(key) : NULL;
-    if (is_gateway_api || (kind != NULL && matters[kind->kind]))
+    if (has_claims || is_gateway_api || (kind != NULL && matters[kind->kind]))
         gateways->due_boot_ms = now_boot_ms;
     enqueue(gateways, key);
 }
 
 void gateways_members_changed(struct gateways *gateways, boot_ms_t now_boot_ms)
 {
-    if (gateways->is_in_use)
+    if (gateways->has_seen_claims)
         gateways->due_boot_ms = now_boot_ms;
 }
 
@@ -175,6 +189,7 @@ static void on_written(void *user, struct instant now, enum error_code code, con
         effects_trace(effects, "the status of %s was not written: %s", write->key, message);
         gateways->rest_boot_ms = now.boot_ms + RETRY_MS;
     }
+    gateways->has_new_claims |= code != ERROR_NONE;
     enqueue(gateways, write->key);
     write->key[0] = '\0';
     gateways->due_boot_ms = now.boot_ms;
@@ -244,6 +259,46 @@ static void check_object(struct status_run *run, const char *key, struct status_
                                              .user = write});
 }
 
+/* Records the dates that the object could not inherit when it was written. Returns true if that
+ * has started a write. */
+static bool write_dates(struct status_run *run, const char *key, struct status_write *write,
+                        const struct control_output *output)
+{
+    const struct store_object *object = store_object(run->view->store, key);
+    size_t size_bytes;
+    if (json_object_del(run->gateways->outranked, key) != 0 || object == NULL)
+        return false;
+    run->spent_bytes += object->body.size_bytes;
+    json_auto_t *json = model_body_parse(object->body);
+    if (json == NULL ||
+        !ingress_record_hosts(run->services, key, object->body, run->view->now.wall_ms, json))
+        return false;
+    MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
+    if (bytes_equal_string(object->body, body))
+        return false;
+    TEXT_COPY(write->key, key);
+    output->submit(output->context,
+                   &(struct control_request){.verb = CONTROL_APPLY,
+                                             .key = key,
+                                             .body = {(const uint8_t *)body, size_bytes},
+                                             .is_coordinated = true,
+                                             .base_hlc = object->version.hlc,
+                                             .reply = on_written,
+                                             .user = write});
+    return true;
+}
+
+static void queue_outranked(struct gateways *gateways, const struct services *services)
+{
+    if (!gateways->has_new_claims)
+        return;
+    gateways->has_new_claims = false;
+    json_decref(gateways->outranked);
+    gateways->outranked = json_object();
+    services_list_outranked(services, gateways->outranked);
+    json_object_update(gateways->queue, gateways->outranked);
+}
+
 /* Returns true if it has stopped for lack of budget. */
 static bool check_queued(struct status_run *run, const struct control_output *output)
 {
@@ -257,7 +312,7 @@ static bool check_queued(struct status_run *run, const struct control_output *ou
         json_object_del(gateways->queue, key);
         run->spent_bytes += OBJECT_BYTES;
         store_enter(run->view->store, key);
-        if (find_write(gateways, key) == NULL)
+        if (find_write(gateways, key) == NULL && !write_dates(run, key, write, output))
             check_object(run, key, write, output);
         store_leave(run->view->store);
     }
@@ -273,6 +328,7 @@ void gateways_run(struct gateways *gateways, const struct control_view *view,
     gateways->due_boot_ms = gateways->is_writer ? now_boot_ms : BOOT_MS_NEVER;
     if (!gateways->is_writer) {
         gateways->revision = 0;
+        gateways->has_new_claims = true;
         json_object_clear(gateways->queue);
         return;
     }
@@ -286,6 +342,7 @@ void gateways_run(struct gateways *gateways, const struct control_view *view,
     run.services = view->services(view->context, SERVICES_MAX);
     if (run.services != NULL) {
         find_addresses(&run);
+        queue_outranked(gateways, run.services);
         gateways->revision =
             services_each_changed_ingress(run.services, gateways->revision, enqueue, gateways);
         if (!check_queued(&run, output))
@@ -311,6 +368,7 @@ struct gateways *gateways_new(uint64_t node, const struct acme_host *host)
 void gateways_free(struct gateways *gateways)
 {
     json_decref(gateways->queue);
+    json_decref(gateways->outranked);
     json_decref(gateways->addresses);
     mem_free(gateways);
 }

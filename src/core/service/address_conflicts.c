@@ -47,7 +47,19 @@ static size_t count_requests(const struct services *services)
     return count;
 }
 
-static size_t put_requests(struct entry *entry, struct request *requests)
+/* A confined request for a port of the proxy comes after all Ingresses, even future ones. Only a
+ * node whose proxy has other ports admits one. */
+static wall_ms_t request_wall_ms(const struct services *services, const struct entry *entry,
+                                 enum model_protocol protocol, uint16_t port)
+{
+    const struct port_request request = service_port_request(&entry->value, protocol, port);
+    return request.is_confined && services_is_ingress_port(services, protocol, port)
+               ? UINT64_MAX
+               : request.wall_ms;
+}
+
+static size_t put_requests(const struct services *services, struct entry *entry,
+                           struct request *requests)
 {
     const struct model_service *spec = &entry->spec;
     size_t count = 0;
@@ -69,8 +81,7 @@ static size_t put_requests(struct entry *entry, struct request *requests)
                                   .taken = &entry->value.port_taken};
         if (port->node_port != 0) {
             request.value = port->node_port;
-            request.wall_ms =
-                service_port_request(&entry->value, port->protocol, port->node_port).wall_ms;
+            request.wall_ms = request_wall_ms(services, entry, port->protocol, port->node_port);
             request.port = &entry->ports[i];
             request.replaced = true;
             requests[count++] = request;
@@ -78,8 +89,7 @@ static size_t put_requests(struct entry *entry, struct request *requests)
         }
         if (spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0) {
             request.value = port->port;
-            request.wall_ms =
-                service_port_request(&entry->value, port->protocol, port->port).wall_ms;
+            request.wall_ms = request_wall_ms(services, entry, port->protocol, port->port);
             request.port = &entry->ports[spec->ports_count + i];
             requests[count++] = request;
         }
@@ -198,7 +208,7 @@ void services_settle_addresses(struct services *services)
         memset(entry->ports, 0, 2 * entry->spec.ports_count * sizeof(entry->ports[0]));
         entry->value.cluster_ip = 0;
         entry->value.address_taken = entry->value.port_taken = false;
-        count += put_requests(entry, requests + count);
+        count += put_requests(services, entry, requests + count);
     }
     qsort(requests, count, sizeof(requests[0]), compare);
     services->held_count = 0;
@@ -229,7 +239,7 @@ void services_release_addresses(struct services *services, struct entry *entry)
 {
     MEM_AUTO struct request *requests =
         MEM_NEW_ARRAY(struct request, 1 + 2 * entry->spec.ports_count);
-    const size_t count = put_requests(entry, requests);
+    const size_t count = put_requests(services, entry, requests);
     services->addresses_stale |= entry->spec.floating_ip != 0;
     for (size_t i = 0, at; i < count; i++) {
         const struct request *request = &requests[i];
@@ -245,7 +255,7 @@ void services_request_addresses(struct services *services, struct entry *entry)
 {
     MEM_AUTO struct request *requests =
         MEM_NEW_ARRAY(struct request, 1 + 2 * entry->spec.ports_count);
-    const size_t count = put_requests(entry, requests);
+    const size_t count = put_requests(services, entry, requests);
     services->addresses_stale |= entry->spec.floating_ip != 0;
     for (size_t i = 0; i < count && !services->addresses_stale; i++)
         services->addresses_stale = may_affect_others(services, &requests[i]) ||

@@ -5,8 +5,6 @@
 
 #include "base/minmax.h"
 #include "base/text.h"
-#include "model/patch/patch.h"
-#include "service/port_requests.h"
 #include "service/refresh.h"
 #include "src/core/service/services_internal.h"
 
@@ -17,18 +15,6 @@
 static const struct model_gateway_object *spec_of(const struct ingress_record *record)
 {
     return &record->gateway->report.spec;
-}
-
-/* Returns the record that a write would produce. `stored` is NULL for a new object. */
-static struct ingress_record *new_draft(const struct ingress_record *stored, const char *key,
-                                        struct bytes body)
-{
-    memo_auto_t memo = {.pool = NULL};
-    return ingress_record_new(&(struct store_object){
-        .memo = &memo,
-        .key = key,
-        .body = body,
-        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
 }
 
 static bool is_gateway_ref(const struct model_gateway_ref *ref)
@@ -91,6 +77,7 @@ static void claim_hosts(struct ingress_table *table, const struct ingress_record
     for (size_t i = 0; i < record->hosts_count; i++) {
         claim.host = record->hosts[i];
         claim.since_wall_ms = ingress_record_since(record, claim.host.name, table->class_wall_ms);
+        claim.origin_wall_ms = ingress_record_since(record, claim.host.name, 0);
         ingress_table_add_claim(table, claim);
     }
     for (size_t i = 0; i < spec->parents_count && is_catch_all_route(record); i++) {
@@ -105,6 +92,8 @@ static void claim_hosts(struct ingress_table *table, const struct ingress_record
                            .since_wall_ms = max_u64(
                                ingress_record_since(record, "", 0),
                                ingress_record_since(gateway, "", gateway->gateway->since_wall_ms)),
+                           .origin_wall_ms = max_u64(ingress_record_since(record, "", 0),
+                                                     ingress_record_since(gateway, "", 0)),
                            .record = record});
     }
 }
@@ -173,41 +162,39 @@ static bool catch_all_parents_are_allowed(const struct ingress_table *table,
     return true;
 }
 
-/* ---- Inherited claims, also those of Ingresses (docs/adr/0295) */
-
-static void inherit_claim(const struct ingress_record *record, const struct host_owner *owner,
-                          json_t *hosts)
-{
-    if (host_owner_origin(owner) < record->created_wall_ms)
-        json_object_set_new(hosts, owner->host.name,
-                            json_integer((json_int_t)host_owner_origin(owner)));
-}
-
-/* Returns true if the object can be half of a catch-all of `owner`, and of nobody else's. */
-static bool is_own_half(const struct model_gateway_object *spec, const char *owner)
+bool gateways_is_half(const struct ingress_record *record, const char *owner)
 {
     /* No namespace is named "", so every half is its rival. */
-    return is_rival_half(spec, "") && !is_rival_half(spec, owner);
+    return record->gateway != NULL && is_rival_half(spec_of(record), "") &&
+           (owner == NULL || !is_rival_half(spec_of(record), owner));
 }
 
-bool ingress_record_hosts(const struct services *services, const char *key, struct bytes body,
-                          json_t *json)
+static bool had_catch_all_listener(const struct ingress_record *stored,
+                                   const struct model_gateway_listener *listener)
 {
-    const struct ingress_table *table = &services->ingresses;
-    struct ingress_record *record = new_draft(ingress_table_find(table, key), key, body);
-    const struct host_owner *owner = ingress_table_owner(table, "");
-    json_auto_t *hosts = json_object();
-    if (owner != NULL && record->gateway != NULL &&
-        is_own_half(spec_of(record), owner->namespace_name))
-        inherit_claim(record, owner, hosts);
-    for (size_t i = 0; i < record->hosts_count; i++) {
-        owner = ingress_table_owner(table, record->hosts[i].name);
-        if (owner != NULL && string_equal(owner->namespace_name, record->namespace_name))
-            inherit_claim(record, owner, hosts);
+    for (size_t i = 0; i < spec_of(stored)->listeners_count; i++) {
+        const struct model_gateway_listener *old = &spec_of(stored)->listeners[i];
+        if (old->hostname[0] == '\0' && old->problem.reason == NULL &&
+            string_equal(old->name, listener->name) && old->port == listener->port)
+            return true;
     }
-    ingress_record_free(record);
-    json_auto_t *patch = json_pack("{s:{s:O}}", "shoal", "hosts", hosts);
-    return json_object_size(hosts) > 0 && model_patch_merge(json, patch, &ERROR_INIT) == 0;
+    return false;
+}
+
+bool gateways_extends_half(const struct ingress_record *stored, const struct ingress_record *record)
+{
+    const struct model_gateway_object *old = spec_of(stored), *spec = spec_of(record);
+    bool extends =
+        old->problem.reason != NULL || !may_claim_for(stored, spec->catch_all_owner) ||
+        (spec->kind == MODEL_GATEWAY && !string_equal(old->class_name, spec->class_name));
+    for (size_t i = 0; i < spec->listeners_count; i++)
+        extends |= spec->listeners[i].hostname[0] == '\0' &&
+                   spec->listeners[i].problem.reason == NULL &&
+                   !had_catch_all_listener(stored, &spec->listeners[i]);
+    for (size_t i = 0; i < spec->parents_count; i++)
+        extends |=
+            is_gateway_ref(&spec->parents[i]) && !had_catch_all_parent(stored, &spec->parents[i]);
+    return extends && spec->problem.reason == NULL;
 }
 
 /* ---- Writes of hostnames */
@@ -358,7 +345,7 @@ bool services_gateway_allows(const struct services *services, const struct store
 {
     const struct ingress_table *table = &services->ingresses;
     const struct ingress_record *stored = ingress_table_find(table, key);
-    struct ingress_record *record = new_draft(stored, key, body);
+    struct ingress_record *record = ingress_record_draft(stored, key, body);
     const bool is_allowed =
         record->gateway == NULL ||
         (class_is_allowed(table, stored, record, reason) &&

@@ -60,6 +60,12 @@ bool gateways_names_listener(const struct model_gateway_ref *parent,
                              const struct model_gateway_listener *listener);
 
 /* ---- gateway_claims.c */
+/* Returns true if the object can be half of a catch-all: of only `owner`, or with NULL, of anyone.
+ */
+bool gateways_is_half(const struct ingress_record *record, const char *owner);
+/* Returns true if a half could be part of a catch-all that its stored version could not. */
+bool gateways_extends_half(const struct ingress_record *stored,
+                           const struct ingress_record *record);
 /* Adds the claims of all Gateways and routes, if a GatewayClass names Shoal. */
 void gateways_claim(struct ingress_table *table);
 

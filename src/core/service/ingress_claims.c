@@ -19,7 +19,7 @@ static int compare_owners(const void *left, const void *right)
     if (order == 0)
         order = compare_u64(a->since_wall_ms, b->since_wall_ms);
     if (order == 0)
-        order = compare_u64(host_owner_origin(a), host_owner_origin(b));
+        order = compare_u64(a->origin_wall_ms, b->origin_wall_ms);
     if (order == 0)
         order = strcmp(a->namespace_name, b->namespace_name);
     return order != 0 ? order : ingress_compare_ages(a->record, b->record);
@@ -33,10 +33,11 @@ static size_t count_claims(const struct ingress_record *record)
 
 static struct host_owner claim_of(const struct ingress_record *record, size_t index)
 {
+    const wall_ms_t wall_ms = ingress_record_since(record, record->hosts[index].name, 0);
     return (struct host_owner){.host = record->hosts[index],
                                .namespace_name = record->namespace_name,
-                               .since_wall_ms =
-                                   ingress_record_since(record, record->hosts[index].name, 0),
+                               .since_wall_ms = wall_ms,
+                               .origin_wall_ms = wall_ms,
                                .record = record};
 }
 

@@ -1,11 +1,9 @@
 /* Reserves the Ingress host ports, so that Services newer than the oldest Ingress cannot use
  * them. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "service/port_requests.h"
 #include "src/core/service/services_internal.h"
 #include "store/quarantine.h"
 
@@ -81,38 +79,38 @@ bool services_have_routes(const struct services *services)
     return services->ingress_wall_ms != 0;
 }
 
-bool services_routes_namespace(const struct services *services, char *ret_name, size_t size_bytes)
+bool services_is_ingress_port(const struct services *services, enum model_protocol protocol,
+                              uint32_t port)
 {
-    const struct ingress_table *table = &services->ingresses;
-    ret_name[0] = '\0';
-    for (size_t i = 0; i < table->records_count;) {
-        const struct ingress_record *record = table->records[i++];
-        char next[MODEL_KEY_TEXT_BYTES_MAX];
-        if (!ingress_record_needs_ports(record))
-            continue;
-        if (ret_name[0] != '\0' && !string_equal(ret_name, record->namespace_name)) {
-            ret_name[0] = '\0';
-            return true;
-        }
-        snprintf(ret_name, size_bytes, "%s", record->namespace_name);
-        /* Skip the other keys with this kind and namespace. '0' is the character after '/'. */
-        TEXT_FORMAT(next, "%.*s0", (int)(strrchr(record->key, '/') - record->key), record->key);
-        i = ingress_table_index(table, next);
-    }
-    return ret_name[0] != '\0';
+    return protocol == MODEL_PROTOCOL_TCP && port != 0 &&
+           (port == services->ingress_ports[0] || port == services->ingress_ports[1]);
 }
 
 bool services_ingresses_use_port(const struct services *services, wall_ms_t wall_ms,
                                  enum model_protocol protocol, uint32_t port)
 {
-    return protocol == MODEL_PROTOCOL_TCP && services->ingress_wall_ms != 0 &&
-           services->ingress_wall_ms <= wall_ms && port != 0 &&
-           (port == services->ingress_ports[0] || port == services->ingress_ports[1]);
+    return services_is_ingress_port(services, protocol, port) &&
+           (services_have_routes(services) ? services->ingress_wall_ms : UINT64_MAX) <= wall_ms;
 }
 
 const uint16_t *services_ingress_ports(const struct services *services)
 {
     return services->ingress_ports;
+}
+
+bool services_may_return(const struct services *services, const char *namespace_name,
+                         const struct kept_port *kept)
+{
+    if (kept == NULL || !string_equal(kept->namespace_name, namespace_name))
+        return false;
+    const struct service *holder = services_at_port(services, kept->protocol, kept->number);
+    if (holder == NULL)
+        return services_is_ingress_port(services, kept->protocol, kept->number) &&
+               kept->requested_wall_ms < services->ingress_wall_ms &&
+               !services_routes_may_take_port(services, "");
+    const struct port_request rival = service_port_request(holder, kept->protocol, kept->number);
+    return !string_equal(holder->namespace_name, namespace_name) && rival.is_confined &&
+           kept->requested_wall_ms < rival.wall_ms && rival.wall_ms < kept->released_wall_ms;
 }
 
 /* ---- Messages */

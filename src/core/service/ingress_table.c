@@ -124,7 +124,7 @@ struct ingress_record *ingress_record_new(const struct store_object *object)
     record->created_wall_ms = object->created_wall_ms;
     record->body_bytes = object->body.size_bytes;
     record->is_by_tenant = ingress_is_by_tenant(object->body);
-    record->inherited = ingress_read_inherited(object->body);
+    record->dates = ingress_read_dates(object->body);
     if (!model_key_parse(object->key, &key))
         return record;
     record->namespace_name = keep(record, key.namespace_name);
@@ -146,13 +146,24 @@ struct ingress_record *ingress_record_new(const struct store_object *object)
     return record;
 }
 
+struct ingress_record *ingress_record_draft(const struct ingress_record *stored, const char *key,
+                                            struct bytes body)
+{
+    memo_auto_t memo = {.pool = NULL};
+    return ingress_record_new(&(struct store_object){
+        .memo = &memo,
+        .key = key,
+        .body = body,
+        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
+}
+
 void ingress_record_free(struct ingress_record *record)
 {
     if (record->gateway != NULL) {
         model_gateway_fini(&record->gateway->report.spec);
         mem_free(record->gateway->attachments);
     }
-    json_decref(record->inherited);
+    json_decref(record->dates);
     arena_fini(&record->arena);
     mem_free(record);
 }
@@ -173,10 +184,12 @@ bool ingress_record_has_host(const struct ingress_record *record, const char *ho
 wall_ms_t ingress_record_since(const struct ingress_record *record, const char *host,
                                wall_ms_t start_wall_ms)
 {
-    const json_int_t inherited = json_integer_value(json_object_get(record->inherited, host));
-    if (start_wall_ms > record->created_wall_ms)
-        return start_wall_ms;
-    return min_u64(inherited > 0 ? (wall_ms_t)inherited : UINT64_MAX, record->created_wall_ms);
+    const json_t *date = json_object_get(record->dates, host);
+    const wall_ms_t recorded_wall_ms = (wall_ms_t)json_integer_value(json_array_get(date, 0));
+    const wall_ms_t class_wall_ms = (wall_ms_t)json_integer_value(json_array_get(date, 1));
+    const bool has_started_later = start_wall_ms > max_u64(record->created_wall_ms, class_wall_ms);
+    return max_u64(recorded_wall_ms > 0 ? recorded_wall_ms : record->created_wall_ms,
+                   has_started_later ? start_wall_ms : 0);
 }
 
 void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim)

@@ -26,7 +26,7 @@ struct ingress_record {
     wall_ms_t created_wall_ms;
     struct model_ingress_host *hosts;
     size_t hosts_count;
-    json_t *inherited; /* See `ingress_record_hosts`. May be NULL. */
+    json_t *dates; /* See claim_dates.c. May be NULL. */
     struct ingress_usage usage;
     size_t body_bytes;
     bool is_valid; /* It is an Ingress, and could be decoded. */
@@ -44,16 +44,13 @@ struct host_owner {
     struct model_ingress_host host;
     const char *namespace_name;
     wall_ms_t since_wall_ms;
+    /* The same without regard to classes. It decides between claims that started together, and is
+     * what the namespace's other claims inherit. */
+    wall_ms_t origin_wall_ms;
     bool is_guest;     /* A route makes it that names a Gateway of another namespace. */
     bool spans_labels; /* For a winner: its namespace has the wildcard through the Gateway API. */
     const struct ingress_record *record;
 };
-
-/* Decides between claims that started together, and is what the namespace's next claim inherits. */
-static inline wall_ms_t host_owner_origin(const struct host_owner *claim)
-{
-    return min_u64(claim->since_wall_ms, claim->record->created_wall_ms);
-}
 
 /* Invariant: `records` is sorted by key. `owners` has all claims, by host with the winner first,
  * and is empty while records are being read. */
@@ -76,13 +73,16 @@ struct ingress_table {
 
 /* ---- port_requests.c */
 bool ingress_is_by_tenant(struct bytes body);
-json_t *ingress_read_inherited(struct bytes body);
+json_t *ingress_read_dates(struct bytes body);
 /* A route does not count, because only its Gateway makes it use the nodes' ports. */
 bool ingress_record_needs_ports(const struct ingress_record *record);
 
 /* ---- ingress_table.c */
 void ingress_table_fini(struct ingress_table *table);
 struct ingress_record *ingress_record_new(const struct store_object *object);
+/* Returns the record that a write would produce. `stored` is NULL for a new object. */
+struct ingress_record *ingress_record_draft(const struct ingress_record *stored, const char *key,
+                                            struct bytes body);
 void ingress_record_free(struct ingress_record *record);
 /* Returns the floating address that a Gateway has stored; 0 for none or for another object. */
 uint32_t ingress_record_ip(const struct ingress_record *record);

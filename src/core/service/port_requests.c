@@ -44,23 +44,42 @@ static json_t *requested_ports(struct bytes body)
     return ports;
 }
 
-size_t service_list_ports(const struct store_object *object,
-                          uint8_t ports[static WIRE_OBJECT_PORTS_BYTES_MAX])
+/* A record is [time, is_by_tenant, has_returned, is_confined]. It may be NULL. */
+static struct port_request decode_port_request(const json_t *record, wall_ms_t created_wall_ms)
 {
-    size_t size_bytes = 0;
+    const bool has_returned = json_is_true(json_array_get(record, 2));
+    return (struct port_request){max_u64(has_returned ? 0 : created_wall_ms,
+                                         (uint64_t)json_integer_value(json_array_get(record, 0))),
+                                 json_is_true(json_array_get(record, 1)),
+                                 json_is_true(json_array_get(record, 3))};
+}
+
+static json_t *encode_port_request(struct port_request request, bool has_returned)
+{
+    return json_pack("[I, b, b, b]", (json_int_t)request.wall_ms, request.is_by_tenant,
+                     has_returned, request.is_confined);
+}
+
+size_t service_list_ports(const struct store_object *object, struct bytes next,
+                          struct kept_port ports[static STORE_RELEASED_PORTS_MAX])
+{
+    size_t count = 0;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!string_has_prefix(object->key, model_key_prefix(&model_kind_service, NULL, prefix)))
         return 0;
     json_auto_t *requested = requested_ports(object->body);
-    JSON_OBJECT_FOREACH (key, port, requested) {
-        if (size_bytes + STORE_PORT_BYTES > WIRE_OBJECT_PORTS_BYTES_MAX)
-            return size_bytes;
-        ports[size_bytes] = (uint8_t)(json_integer_value(port) >> 16);
-        ports[size_bytes + 1] = (uint8_t)(json_integer_value(port) >> 8);
-        ports[size_bytes + 2] = (uint8_t)json_integer_value(port);
-        size_bytes += STORE_PORT_BYTES;
-    }
-    return size_bytes;
+    if (json_object_size(requested) == 0)
+        return 0;
+    json_auto_t *remaining = requested_ports(next), *records = services_read_requests(object->body);
+    JSON_OBJECT_FOREACH (key, port, requested)
+        if (count < STORE_RELEASED_PORTS_MAX && json_object_get(remaining, key) == NULL)
+            ports[count++] = (struct kept_port){
+                .protocol = (uint8_t)(json_integer_value(port) >> 16),
+                .number = (uint16_t)json_integer_value(port),
+                .requested_wall_ms =
+                    decode_port_request(json_object_get(records, key), object->created_wall_ms)
+                        .wall_ms};
+    return count;
 }
 
 json_t *services_read_requests(struct bytes body)
@@ -74,28 +93,26 @@ json_t *service_record_requests(struct bytes before, struct bytes after,
 {
     json_auto_t *old_ports = requested_ports(before), *ports = requested_ports(after);
     json_auto_t *old_records = services_read_requests(before), *records = json_object();
-    const json_int_t wall_ms = before.size_bytes > 0 ? (json_int_t)request.wall_ms : 0;
+    request.wall_ms = before.size_bytes > 0 ? request.wall_ms : 0;
     const char *key;
     json_t *value;
     json_object_foreach(ports, key, value)
     {
         if (json_object_get(old_ports, key) != NULL)
             json_object_set(records, key, json_object_get(old_records, key));
-        else if (wall_ms != 0 || request.is_by_tenant)
-            json_object_set_new(records, key, json_pack("[I, b]", wall_ms, request.is_by_tenant));
+        else if (request.wall_ms != 0 || request.is_by_tenant)
+            json_object_set_new(records, key, encode_port_request(request, false));
     }
     return json_object_size(records) > 0 ? json_pack("{s:O}", "ports", records) : NULL;
 }
 
-json_t *service_record_return(const struct services *services, struct bytes after, uint16_t port,
-                              bool is_by_tenant, json_t *record)
+json_t *service_record_return(const struct kept_port *kept, struct port_request request,
+                              json_t *record)
 {
     char key[PORT_KEY_BYTES];
-    json_auto_t *ports = requested_ports(after);
-    if (json_object_get(ports, port_key(MODEL_PROTOCOL_TCP, port, key)) == NULL)
-        return record;
-    json_auto_t *patch = json_pack("{s:{s:[I, b, b]}}", "ports", key,
-                                   (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true);
+    port_key(kept->protocol, kept->number, key);
+    request.wall_ms = kept->requested_wall_ms;
+    json_auto_t *patch = json_pack("{s:{s:o}}", "ports", key, encode_port_request(request, true));
     if (record == NULL)
         return json_incref(patch);
     (void)model_patch_merge(record, patch, &ERROR_INIT);
@@ -115,10 +132,7 @@ struct port_request service_port_request(const struct service *service,
     const json_t *record = entry->requests != NULL
                                ? json_object_get(entry->requests, port_key(protocol, port, key))
                                : NULL;
-    const bool has_returned = json_is_true(json_array_get(record, 2));
-    return (struct port_request){max_u64(has_returned ? 0 : entry->created_wall_ms,
-                                         (uint64_t)json_integer_value(json_array_get(record, 0))),
-                                 json_is_true(json_array_get(record, 1))};
+    return decode_port_request(record, entry->created_wall_ms);
 }
 
 /* ---- The ports of the ingress proxy */
@@ -129,7 +143,7 @@ bool ingress_is_by_tenant(struct bytes body)
     return ingress->shoal->tenant;
 }
 
-json_t *ingress_read_inherited(struct bytes body)
+json_t *ingress_read_dates(struct bytes body)
 {
     KUBE_LOCAL(port_requester, ingress, body);
     return slice_parse(ingress->shoal->hosts);
@@ -150,7 +164,7 @@ bool ingress_record_needs_ports(const struct ingress_record *record)
            (record->gateway == NULL || model_gateway_kind_of(record->key) == MODEL_GATEWAY);
 }
 
-bool services_routes_are_by_tenants(const struct services *services)
+static bool routes_are_by_tenants(const struct services *services)
 {
     for (size_t i = 0; i < services->ingresses.records_count; i++) {
         const struct ingress_record *record = services->ingresses.records[i];
@@ -169,5 +183,5 @@ bool services_routes_may_take_port(const struct services *services, const char *
             string_equal(key.namespace_name, owner))
             return true;
     }
-    return !services_routes_are_by_tenants(services);
+    return !routes_are_by_tenants(services);
 }

@@ -295,9 +295,9 @@ struct policy_result core_network_policies(struct core *core, struct arena *aren
     return services_compile_policies(core->services, core->node, arena);
 }
 
-const char *core_port_owner(const struct core *core, uint8_t protocol, uint16_t port)
+const struct kept_port *core_kept_port(const struct core *core, uint8_t protocol, uint16_t port)
 {
-    return store_port_owner(core->store, core->now.wall_ms, protocol, port);
+    return store_kept_port(core->store, core->now.wall_ms, protocol, port);
 }
 
 bool core_gateway_allows(const struct core *core, const char *key, struct bytes body,

@@ -134,7 +134,6 @@ struct podnet {
     struct port_table ports;
     struct port_table reviewed; /* A copy for the event loop. It needs only `reviewed_lock`. */
     pthread_mutex_t reviewed_lock;
-    char proxy_namespace[PODNET_NAMESPACE_BYTES]; /* It needs only `reviewed_lock`. */
     uint16_t proxy_ports[2];
     bool has_proxy_socket[2]; /* In the latest list of sockets. */
     /* It needs no lock. Until then, a socket on the port is the proxy's. */

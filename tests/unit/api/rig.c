@@ -566,6 +566,7 @@ static json_t *usage_gpus(void *context, const char *pod_id, const char *contain
 /* ---- lifecycle */
 
 struct rig_options {
+    uint16_t http_port;
     bool safe_mode, joining;
     size_t tombstones_max;
     uint8_t index; /* Of the node in its cluster. */
@@ -596,6 +597,7 @@ static struct core *new_core(const struct rig *rig, struct rig_options options)
         .seeds_count = options.index > 0,
         .seed = 7u + options.index,
         .acme = &acme,
+        .ingress_ports = {options.http_port},
         .safe_mode = options.safe_mode,
         .joining = options.joining,
         .tombstones_max = options.tombstones_max,
@@ -736,6 +738,11 @@ void rig_init(struct rig *rig)
 void rig_init_in_safe_mode(struct rig *rig)
 {
     init(rig, (struct rig_options){.safe_mode = true});
+}
+
+void rig_init_with_proxy(struct rig *rig)
+{
+    init(rig, (struct rig_options){.http_port = 8000});
 }
 
 void rig_init_joining(struct rig *rig)

@@ -115,6 +115,8 @@ struct rig_connection {
 };
 
 void rig_init(struct rig *rig);
+/* The ingress proxy has port 8000. */
+void rig_init_with_proxy(struct rig *rig);
 void rig_init_in_safe_mode(struct rig *rig);
 /* Initializes a node that has joined a cluster but never hears from a peer. */
 void rig_init_joining(struct rig *rig);

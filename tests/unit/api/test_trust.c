@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "service/service.h"
 #include "tests/unit/api/client.h"
 
 #define RBAC                  "/apis/rbac.authorization.k8s.io/v1"
@@ -67,7 +68,7 @@ static const char *authors(void)
 
 static void setup(void)
 {
-    rig_init(&rig);
+    rig_init_with_proxy(&rig);
     obtain(NULL, "/shoal/v1/access", "{'name':'owner','role':'admin'}", owner);
     call(NULL, "", "POST", ACCOUNTS, "{'metadata':{'name':'robot'}}", 201);
 }
@@ -560,7 +561,10 @@ START_TEST(a_node_keeps_the_ports_of_a_service_that_it_never_served)
 #define THEIRS NAMESPACES "/kube-public/services"
     obtain(owner, ACCESS, TENANT, tenant);
     post(owner, THEIRS, BALANCER("'port':5432,'nodePort':30000"), 201);
-    call(owner, "", "DELETE", THEIRS "/s", "", 200);
+    if (_i > 0)
+        patch(owner, THEIRS "/s", "{'spec':{'ports':[{'port':2,'nodePort':30002}]}}", 200);
+    if (_i < 2)
+        call(owner, "", "DELETE", THEIRS "/s", "", 200);
     post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
     SAYS("had another owner");
     post(tenant, BALANCERS, BALANCER("'port':1,'nodePort':30000"), 403);
@@ -570,6 +574,80 @@ START_TEST(a_node_keeps_the_ports_of_a_service_that_it_never_served)
     }
     patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
     post(tenant, BALANCERS, BALANCER("'port':5432"), 201);
+}
+END_TEST
+
+static const char *holder_of(uint16_t port)
+{
+    const struct service *holder =
+        services_at_port(core_services(rig.core), MODEL_PROTOCOL_TCP, port);
+    return holder != NULL ? holder->namespace_name : "";
+}
+
+START_TEST(a_tenant_needs_approval_for_a_port_of_the_proxy)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    obtain(owner, ACCESS, "{'name':'editor','role':'edit'}", editor);
+    post(tenant, BALANCERS, BALANCER("'port':8000"), 403);
+    SAYS("serves the Ingresses");
+    if (_i == 2)
+        patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    post(_i == 0 ? owner : _i == 1 ? editor : tenant, BALANCERS, BALANCER("'port':8000"), 201);
+    patch(tenant, BALANCERS "/s", "{'spec':{'selector':{'a':'b'}}}", 200);
+    ck_assert_str_eq(holder_of(8000), "default");
+}
+END_TEST
+
+START_TEST(a_service_returns_to_a_port_for_which_an_ingress_waits)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, THEIRS, BALANCER("'port':8000"), 201);
+    rig_turn(&rig, 10);
+    post(tenant, "/apis/networking.k8s.io/v1/namespaces/default/ingresses",
+         "{'metadata':{'name':'i'},'spec':{'rules':[{'host':'a.io'}]}}", 201);
+    call(owner, "", "DELETE", THEIRS "/s", "", 200);
+    post(owner, THEIRS, BALANCER("'port':8000"), 201);
+    ck_assert_str_eq(holder_of(8000), "kube-public");
+}
+END_TEST
+
+/* As if another node had accepted it from a tenant. */
+static void store_rival(void)
+{
+    rig_turn(&rig, 10);
+    rig_store(
+        &rig, "services/kube-public/s",
+        "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s\","
+        "\"namespace\":\"kube-public\"},\"shoal\":{\"ports\":{"
+        "\"30000/0\":[0,true,false,true],\"5432/0\":[0,true,false,true]}},"
+        "\"spec\":{\"ports\":[{\"nodePort\":30000,\"port\":5432}],\"type\":\"LoadBalancer\"}}");
+    rig_turn(&rig, 10);
+}
+
+START_TEST(the_loser_of_a_race_does_not_keep_the_owner_from_its_port)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, BALANCERS, BALANCER("'port':5432,'nodePort':30000"), 201);
+    store_rival();
+    call(tenant, "", "DELETE", BALANCERS "/s", "", 200);
+    rig_turn(&rig, 10);
+    if (_i == 1)
+        call(owner, "", "DELETE", THEIRS "/s", "", 200);
+    post(tenant, BALANCERS, BALANCER("'port':5432,'nodePort':30000"), 201);
+    ck_assert_str_eq(holder_of(5432), "default");
+    ck_assert_str_eq(holder_of(30000), "default");
+}
+END_TEST
+
+START_TEST(a_former_owner_takes_no_port_from_its_successor)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 201);
+    call(tenant, "", "DELETE", BALANCERS "/s", "", 200);
+    store_rival();
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
+    call(owner, "", "DELETE", THEIRS "/s", "", 200);
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
 }
 END_TEST
 
@@ -600,7 +678,11 @@ int main(void)
     tcase_add_loop_test(tcase, aggregation_is_checked_like_a_wider_role, 0, 2);
     tcase_add_test(tcase, a_tenant_gets_no_port_that_the_node_keeps);
     tcase_add_test(tcase, trust_and_new_privileges_ask_the_voters);
-    tcase_add_test(tcase, a_node_keeps_the_ports_of_a_service_that_it_never_served);
+    tcase_add_loop_test(tcase, a_node_keeps_the_ports_of_a_service_that_it_never_served, 0, 3);
+    tcase_add_loop_test(tcase, a_tenant_needs_approval_for_a_port_of_the_proxy, 0, 3);
+    tcase_add_test(tcase, a_service_returns_to_a_port_for_which_an_ingress_waits);
+    tcase_add_loop_test(tcase, the_loser_of_a_race_does_not_keep_the_owner_from_its_port, 0, 2);
+    tcase_add_test(tcase, a_former_owner_takes_no_port_from_its_successor);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

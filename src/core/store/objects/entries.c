@@ -192,6 +192,11 @@ static struct wire_object decode_whole(const struct version *version)
     return object;
 }
 
+struct bytes object_version_ports(const struct version *version)
+{
+    return version->whole ? decode_whole(version).ports : (struct bytes){.data = NULL};
+}
+
 static struct version *version_with(struct bytes data, const struct wire_object *object)
 {
     struct version *version =
@@ -411,8 +416,7 @@ void entry_attach(struct store *store, uint32_t id)
     store->schema_counts[entry->head->schema]++;
     if (!probe.deleted)
         budgets_count(store, probe.key, SHARE_OBJECTS, 1);
-    else if (entry->head->whole)
-        kept_ports_note(store, &entry->head->view, decode_whole(entry->head).ports);
+    kept_ports_note(store, entry->head, object_version_ports(entry->head));
 }
 
 void entry_detach(struct store *store, uint32_t id)

@@ -156,8 +156,16 @@ void persist_discard(struct store *store, struct version *version);
 void persist_end(struct store *store, const char *key, struct version *before,
                  struct version *added);
 
+/* Returns the version's field `ports`. */
+struct bytes object_version_ports(const struct version *version);
+
 /* ---- kept_ports.c */
-/* Call it once the tombstone is in the indexes. */
-void kept_ports_note(struct store *store, const struct store_object *tombstone, struct bytes ports);
+/* Sets the `ports` of the record that replaces `current`, which has `earlier`. They are in `data`.
+ */
+void kept_ports_stamp(const struct store *store, const struct version *current,
+                      struct bytes earlier, struct wire_object *record,
+                      uint8_t data[static WIRE_OBJECT_PORTS_BYTES_MAX]);
+/* Remembers the `ports` of a version that has just been stored. */
+void kept_ports_note(struct store *store, const struct version *version, struct bytes ports);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/big_endian.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/core/store/objects/entries.h"
@@ -11,33 +12,40 @@
 #define KEPT_PORTS_MAX 4096
 /* Otherwise a tenant could reserve every port by creating and deleting Services. */
 #define KEPT_PORTS_PER_NAMESPACE 32
-
-struct kept_port {
-    wall_ms_t until_wall_ms;
-    uint16_t number;
-    uint8_t protocol;
-    char namespace_name[64];
-};
+#define KEPT_PORT_BYTES          15 /* See proto/state.md 3.1. */
 
 void store_keep_ports(struct store *store, store_list_ports *list_ports)
 {
     store->list_ports = list_ports;
 }
 
-static struct kept_port *find_kept_port(const struct store *store, uint8_t protocol,
-                                        uint16_t number)
+static bool is_still_kept(const struct kept_port *port, wall_ms_t now_wall_ms)
 {
-    for (size_t i = 0; i < store->kept_ports_count; i++)
-        if (store->kept_ports[i].number == number && store->kept_ports[i].protocol == protocol)
-            return &store->kept_ports[i];
-    return NULL;
+    return now_wall_ms < port->released_wall_ms + KEPT_PORT_MS;
 }
 
-const char *store_port_owner(const struct store *store, wall_ms_t now_wall_ms, uint8_t protocol,
-                             uint16_t number)
+static bool is_same_port(const struct kept_port *a, const struct kept_port *b)
 {
-    const struct kept_port *port = find_kept_port(store, protocol, number);
-    return port != NULL && now_wall_ms < port->until_wall_ms ? port->namespace_name : NULL;
+    return a->number == b->number && a->protocol == b->protocol;
+}
+
+/* Of the requests that existed when the last one was made, the earliest had the port. */
+const struct kept_port *store_kept_port(const struct store *store, wall_ms_t now_wall_ms,
+                                        uint8_t protocol, uint16_t number)
+{
+    const struct kept_port wanted = {.protocol = protocol, .number = number};
+    const struct kept_port *ports = store->kept_ports, *last = NULL;
+    for (size_t i = 0; i < store->kept_ports_count; i++)
+        if (is_same_port(&ports[i], &wanted) && is_still_kept(&ports[i], now_wall_ms) &&
+            (last == NULL || ports[i].requested_wall_ms > last->requested_wall_ms))
+            last = &ports[i];
+    const struct kept_port *owner = last;
+    for (size_t i = 0; last != NULL && i < store->kept_ports_count; i++)
+        if (is_same_port(&ports[i], &wanted) && is_still_kept(&ports[i], now_wall_ms) &&
+            ports[i].released_wall_ms > last->requested_wall_ms &&
+            ports[i].requested_wall_ms < owner->requested_wall_ms)
+            owner = &ports[i];
+    return owner;
 }
 
 /* Removes the oldest port of a namespace, or with NULL of all, if there are too many. */
@@ -47,33 +55,74 @@ static void limit_kept_ports(struct store *store, const char *namespace_name, si
     size_t count = 0, oldest = 0;
     for (size_t i = 0; i < store->kept_ports_count; i++)
         if ((namespace_name == NULL || string_equal(ports[i].namespace_name, namespace_name)) &&
-            (count++ == 0 || ports[i].until_wall_ms < ports[oldest].until_wall_ms))
+            (count++ == 0 || ports[i].released_wall_ms < ports[oldest].released_wall_ms))
             oldest = i;
     if (count > count_max)
         ports[oldest] = ports[--store->kept_ports_count];
 }
 
-void kept_ports_note(struct store *store, const struct store_object *tombstone, struct bytes ports)
+static void keep_port(struct store *store, const struct kept_port *port)
 {
-    struct kept_port port = {.until_wall_ms = hlc_wall_ms(tombstone->version.hlc) + KEPT_PORT_MS};
-    const char *slash = strchr(tombstone->key, '/');
-    const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
-    /* A start or a join brings many old tombstones. The margin is for a clock that was ahead. */
-    if (slash == NULL ||
-        port.until_wall_ms + TOMBSTONE_YOUNG_MS < hlc_wall_ms(newest->head->view.version.hlc))
+    for (size_t i = 0; i < store->kept_ports_count; i++) {
+        struct kept_port *known = &store->kept_ports[i];
+        if (!is_same_port(known, port) ||
+            !string_equal(known->namespace_name, port->namespace_name))
+            continue;
+        if (known->released_wall_ms < port->released_wall_ms)
+            *known = *port;
         return;
-    TEXT_FORMAT(port.namespace_name, "%.*s", (int)strcspn(slash + 1, "/"), slash + 1);
-    for (size_t at = 0; at + STORE_PORT_BYTES <= ports.size_bytes; at += STORE_PORT_BYTES) {
-        port.protocol = ports.data[at];
-        port.number = (uint16_t)(ports.data[at + 1] << 8 | ports.data[at + 2]);
-        struct kept_port *known = find_kept_port(store, port.protocol, port.number);
-        if (known == NULL) {
-            MEM_GROW(store->kept_ports, store->kept_ports_count, store->kept_ports_capacity);
-            store->kept_ports[store->kept_ports_count++] = port;
-        } else if (known->until_wall_ms < port.until_wall_ms) {
-            *known = port;
-        }
-        limit_kept_ports(store, port.namespace_name, KEPT_PORTS_PER_NAMESPACE);
-        limit_kept_ports(store, NULL, KEPT_PORTS_MAX);
+    }
+    MEM_GROW(store->kept_ports, store->kept_ports_count, store->kept_ports_capacity);
+    store->kept_ports[store->kept_ports_count++] = *port;
+    limit_kept_ports(store, port->namespace_name, KEPT_PORTS_PER_NAMESPACE);
+    limit_kept_ports(store, NULL, KEPT_PORTS_MAX);
+}
+
+static struct kept_port decode_kept_port(const uint8_t data[static KEPT_PORT_BYTES])
+{
+    return (struct kept_port){.protocol = data[0],
+                              .number = (uint16_t)load_be(data + 1, 2),
+                              .requested_wall_ms = load_be(data + 3, 6),
+                              .released_wall_ms = load_be(data + 9, 6)};
+}
+
+void kept_ports_note(struct store *store, const struct version *version, struct bytes ports)
+{
+    for (size_t at = 0; at + KEPT_PORT_BYTES <= ports.size_bytes; at += KEPT_PORT_BYTES) {
+        const char *slash = strchr(version->view.key, '/');
+        const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
+        struct kept_port port = decode_kept_port(ports.data + at);
+        /* A start or a join brings many old versions. The margin is for a clock that was ahead. */
+        if (slash == NULL || port.released_wall_ms + TOMBSTONE_YOUNG_MS <
+                                 hlc_wall_ms(newest->head->view.version.hlc))
+            return;
+        TEXT_FORMAT(port.namespace_name, "%.*s", (int)strcspn(slash + 1, "/"), slash + 1);
+        keep_port(store, &port);
+    }
+}
+
+void kept_ports_stamp(const struct store *store, const struct version *current,
+                      struct bytes earlier, struct wire_object *record,
+                      uint8_t data[static WIRE_OBJECT_PORTS_BYTES_MAX])
+{
+    struct kept_port ports[WIRE_OBJECT_PORTS_BYTES_MAX / KEPT_PORT_BYTES];
+    const wall_ms_t now_wall_ms = hlc_wall_ms(record->version.hlc);
+    size_t count = 0;
+    if (store->list_ports != NULL)
+        count = store->list_ports(&current->view, record->body, ports);
+    for (size_t i = 0; i < count; i++)
+        ports[i].released_wall_ms = now_wall_ms;
+    for (size_t at = 0;
+         at + KEPT_PORT_BYTES <= earlier.size_bytes && count < STORE_RELEASED_PORTS_MAX;
+         at += KEPT_PORT_BYTES) {
+        ports[count] = decode_kept_port(earlier.data + at);
+        count += is_still_kept(&ports[count], now_wall_ms);
+    }
+    record->ports = (struct bytes){data, count * KEPT_PORT_BYTES};
+    for (size_t i = 0; i < count; i++, data += KEPT_PORT_BYTES) {
+        data[0] = ports[i].protocol;
+        store_be(data + 1, ports[i].number, 2);
+        store_be(data + 3, ports[i].requested_wall_ms, 6);
+        store_be(data + 9, ports[i].released_wall_ms, 6);
     }
 }

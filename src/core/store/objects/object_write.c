@@ -206,10 +206,10 @@ int store_propose(struct store *store, struct instant now, const struct store_re
     if (request->verb != STORE_DELETE) {
         stamp_namespace(store, request, ret_proposal);
         ret_proposal->record.schema = (uint8_t)(is_unchanged ? current->schema : request->schema);
-    } else if (store->list_ports != NULL && !store_is_quarantined(store, &current->view.version)) {
-        ret_proposal->record.ports = (struct bytes){
-            ret_proposal->ports, store->list_ports(&current->view, ret_proposal->ports)};
     }
+    if (keeps_uid && !store_is_quarantined(store, &current->view.version))
+        kept_ports_stamp(store, current, object_version_ports(current), &ret_proposal->record,
+                         ret_proposal->ports);
     serials_stamp(store, current, &ret_proposal->record, ret_proposal->other_serials);
     if (wire_object_validate(&ret_proposal->record) != WIRE_OK)
         return error_set(error, ERROR_INVALID, "cannot store %s: the object is invalid",

@@ -145,13 +145,6 @@ void podnet_note_proxy(struct podnet *podnet, size_t index, enum podnet_proxy_st
         podnet->proxy_until_ms[index] = monotonic_ms() + PROXY_CLOSING_MS;
 }
 
-void podnet_note_proxy_namespace(struct podnet *podnet, const char *namespace_name)
-{
-    pthread_mutex_lock(&podnet->reviewed_lock);
-    TEXT_COPY(podnet->proxy_namespace, namespace_name);
-    pthread_mutex_unlock(&podnet->reviewed_lock);
-}
-
 bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index)
 {
     bool is_taken = false;
@@ -163,11 +156,10 @@ bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index)
 }
 
 bool podnet_find_port_owner(struct podnet *podnet, uint8_t protocol, uint16_t port,
-                            const char *asker, char ret_name[static PODNET_NAMESPACE_BYTES])
+                            char ret_name[static PODNET_NAMESPACE_BYTES])
 {
     pthread_mutex_lock(&podnet->reviewed_lock);
-    const struct port_owner *owner =
-        port_table_find_shared(&podnet->reviewed, protocol, port, asker);
+    const struct port_owner *owner = port_table_find_shared(&podnet->reviewed, protocol, port);
     if (owner != NULL)
         memcpy(ret_name, owner->namespace_name, PODNET_NAMESPACE_BYTES);
     pthread_mutex_unlock(&podnet->reviewed_lock);
@@ -194,10 +186,7 @@ static void note_listener(struct podnet *podnet, const struct port_owner *listen
         if (port_table_has_tcp(&podnet->ports, PORT_POD, owner.port))
             return; /* The pod's rule keeps the traffic from the proxy. */
         owner.kind = PORT_SHOAL;
-        pthread_mutex_lock(&podnet->reviewed_lock);
-        podnet_name_owner(&owner,
-                          podnet->proxy_namespace[0] != '\0' ? podnet->proxy_namespace : "(proxy)");
-        pthread_mutex_unlock(&podnet->reviewed_lock);
+        podnet_name_owner(&owner, "(proxy)");
     }
     if (owner.ip != podnet_gateway_ip(podnet) || owner.port != PODNET_DNS_PORT)
         (void)port_table_take(&podnet->ports, &owner, monotonic_ms());

@@ -24,25 +24,16 @@ static bool owner_covers(const struct port_owner *owner, uint32_t ip)
            (owner->ip == 0 && (owner->kind != PORT_SERVICE || ip >> 24 != IN_LOOPBACKNET));
 }
 
-/* The proxy has one entry for each namespace that it has served alone, and one for all others. */
-static bool is_proxy(const struct port_owner *owner)
-{
-    return owner->kind == PORT_SHOAL && owner->protocol == IPPROTO_TCP;
-}
-
 static bool are_rivals(const struct port_owner *a, const struct port_owner *b)
 {
     return a->protocol == b->protocol && (owner_covers(a, b->ip) || owner_covers(b, a->ip)) &&
-           (is_proxy(a) || is_proxy(b) ? a->kind != b->kind
-                                       : !string_equal(a->namespace_name, b->namespace_name));
+           !string_equal(a->namespace_name, b->namespace_name);
 }
 
 static bool outranks(const struct port_owner *wanted, const struct port_owner *owner)
 {
     if (wanted->kind == PORT_HOST || wanted->kind == PORT_SHOAL)
         return true;
-    if (is_proxy(owner) && string_equal(wanted->namespace_name, owner->namespace_name))
-        return !owner->is_active;
     return !wanted->is_confined && (!owner->is_active || owner->kind == PORT_SERVICE);
 }
 
@@ -151,14 +142,13 @@ bool port_table_has_tcp(const struct port_table *table, enum port_kind kind, uin
 }
 
 const struct port_owner *port_table_find_shared(const struct port_table *table, uint8_t protocol,
-                                                uint16_t port, const char *asker)
+                                                uint16_t port)
 {
     for (size_t i = first_owner_at(table, port); i < table->count && table->owners[i].port == port;
          i++) {
         const struct port_owner *owner = &table->owners[i];
         if (owner->protocol == protocol &&
-            (owner->kind == PORT_SERVICE || owner->kind == PORT_SHOAL) &&
-            !(is_proxy(owner) && string_equal(owner->namespace_name, asker)))
+            (owner->kind == PORT_SERVICE || owner->kind == PORT_SHOAL))
             return owner;
     }
     return NULL;

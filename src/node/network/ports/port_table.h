@@ -44,10 +44,9 @@ const char *port_table_obstacle(const struct port_table *table, const struct por
 const char *port_table_take(struct port_table *table, const struct port_owner *wanted,
                             uint64_t now_ms);
 bool port_table_has_tcp(const struct port_table *table, enum port_kind kind, uint16_t port);
-/* Returns the Service or the part of Shoal that owns a port, or NULL. The proxy does not count if
- * it has served only the namespace `asker`. */
+/* Returns the Service or the part of Shoal that owns a port, or NULL. */
 const struct port_owner *port_table_find_shared(const struct port_table *table, uint8_t protocol,
-                                                uint16_t port, const char *asker);
+                                                uint16_t port);
 /* Makes every owner idle. Those that still use their ports must take them again. */
 void port_table_idle(struct port_table *table);
 /* Removes the idle owners whose time is up. `declared` may be NULL. */

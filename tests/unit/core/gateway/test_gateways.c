@@ -22,6 +22,7 @@
 #include "service/port_requests.h"
 #include "shoal/floating.h"
 #include "shoal/gateways.h"
+#include "store/hlc.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -77,7 +78,8 @@ static void store_recorded(const char *key, const char *body)
     json_auto_t *json = slice_parse(bytes_of_string(body));
     const bool inherits =
         json != NULL && !string_has_prefix(key, "namespaces/") &&
-        ingress_record_hosts(core_services(c.peers[via].core), key, bytes_of_string(body), json);
+        ingress_record_hosts(core_services(c.peers[via].core), key, bytes_of_string(body),
+                             hlc_wall_ms(store_hlc(core_store(c.peers[via].core))) + 1, json);
     MEM_AUTO char *recorded = inherits ? model_dump_generated(json, &(size_t){0}) : NULL;
     store(key, inherits ? recorded : body);
 }
@@ -1130,6 +1132,55 @@ START_TEST(the_loser_of_a_race_waits_for_the_last_claim_of_the_winner)
 }
 END_TEST
 
+#define OPEN_GATEWAY "{gatewayClassName: shoal, listeners: [{" OPEN "}]}"
+
+START_TEST(claims_that_missed_the_winner_inherit_its_date)
+{
+    const char *host = _i % 2 == 0 ? "a.io" : "";
+    if (_i >= 2)
+        store(key_of("GatewayClass /shoal"), "");
+    apply_ingress("red", host);
+    apply_ingress("blue", host);
+    put("Gateway red/g", OPEN_GATEWAY);
+    put("HTTPRoute red/r", _i % 2 == 0 ? OWN_ROUTE("a.io") : OWN_ROUTE(""));
+    put("GatewayClass /shoal", "{controllerName: shoal.dev/gateway}");
+    cluster_run(&c, 2000);
+    store("ingresses.networking.k8s.io/red/i", "");
+    ck_assert_str_eq(owner_of(host), "red");
+    apply_ingress("red", host);
+    store(key_of("HTTPRoute red/r"), "");
+    ck_assert_str_eq(owner_of(host), "red");
+}
+END_TEST
+
+/* As through a node that does not know the owner's claim yet. */
+START_TEST(an_edit_does_not_claim_with_the_age_of_its_object)
+{
+    const char *host = _i == 0 ? "a.io" : "";
+    put("Gateway blue/g", _i < 2 ? OPEN_GATEWAY : "{gatewayClassName: shoal}");
+    put("HTTPRoute blue/r", _i < 2 ? OWN_ROUTE("b.io") : OWN_ROUTE(""));
+    apply_ingress("red", host);
+    MEM_AUTO char *body = body_of(parse_yaml(_i == 0   ? OWN_ROUTE("a.io")
+                                             : _i == 1 ? OWN_ROUTE("")
+                                                       : OPEN_GATEWAY));
+    for (int i = 0; i < 2; i++) {
+        store_recorded(key_of(_i < 2 ? "HTTPRoute blue/r" : "Gateway blue/g"), body);
+        ck_assert_str_eq(owner_of(host), "red");
+    }
+}
+END_TEST
+
+START_TEST(a_catch_all_does_not_inherit_the_age_of_its_older_half)
+{
+    put("HTTPRoute blue/r", OWN_ROUTE(""));
+    apply_ingress("red", "a.io");
+    put_recorded("Gateway blue/g", OPEN_GATEWAY);
+    put_recorded("Gateway blue/g", OPEN_GATEWAY);
+    apply_ingress("red", ""); /* Stands for an older claim that arrives late. */
+    ck_assert_str_eq(owner_of(""), "red");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/gateway");
@@ -1166,6 +1217,9 @@ int main(void)
     tcase_add_loop_test(random, no_sequence_of_writes_takes_a_served_host, 0, ARRAY_LENGTH(seeds));
     suite_add_tcase(suite, random);
     tcase_add_loop_test(tcase, the_loser_of_a_race_waits_for_the_last_claim_of_the_winner, 0, 2);
+    tcase_add_loop_test(tcase, claims_that_missed_the_winner_inherit_its_date, 0, 4);
+    tcase_add_loop_test(tcase, an_edit_does_not_claim_with_the_age_of_its_object, 0, 3);
+    tcase_add_test(tcase, a_catch_all_does_not_inherit_the_age_of_its_older_half);
     suite_add_tcase(suite, tcase);
     suite_add_tcase(suite, nodes);
     SRunner *runner = srunner_create(suite);

@@ -346,14 +346,14 @@ START_TEST(an_edit_does_not_inherit_the_age_of_its_service)
         put_ingress(&world, 30, "nginx");
     json_auto_t *record = service_record_requests(bytes_of_string(OLD_SERVICE("", 81)),
                                                   bytes_of_string(OLD_SERVICE("", 80)),
-                                                  (struct port_request){WALL_0 + 40, true});
+                                                  (struct port_request){WALL_0 + 40, true, false});
     (void)json_dumpb(record, text, sizeof(text) - 1, JSON_COMPACT);
     TEXT_FORMAT(body, OLD_SERVICE("'shoal':%s,", 80), text);
     put_quoted(&world, "services/default/old", 2, 10, body);
     ck_assert_str_ne(taken(&world, "old"), "");
     json_auto_t *again =
         service_record_requests(bytes_of_string(body), bytes_of_string(OLD_SERVICE("", 80)),
-                                (struct port_request){WALL_0 + 50, false});
+                                (struct port_request){WALL_0 + 50, false, false});
     ck_assert(json_equal(record, again));
     end(&world);
 }
@@ -380,26 +380,6 @@ START_TEST(a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator)
     put_quoted(&world, INGRESS_KEY, 9, 30, body);
     ck_assert(services_routes_may_take_port(look(&world), handovers[_i].owner) ==
               handovers[_i].is_allowed);
-    end(&world);
-}
-END_TEST
-
-START_TEST(the_routes_have_one_namespace_or_several)
-{
-    static const char *const steps[][3] = {{"a", "x", "a"}, {"a", "y", "a"}, {"a0", "x", ""}};
-    char key[100], body[200], name[64];
-    struct world world = begin();
-    ck_assert(!services_routes_namespace(look(&world), name, sizeof(name)));
-    for (uint8_t i = 0; i < ARRAY_LENGTH(steps); i++) {
-        TEXT_FORMAT(key, "ingresses.networking.k8s.io/%s/%s", steps[i][0], steps[i][1]);
-        TEXT_FORMAT(body,
-                    "{'apiVersion':'networking.k8s.io/v1','kind':'Ingress','metadata':{'name':'%s',"
-                    "'namespace':'%s'},'spec':{}}",
-                    steps[i][1], steps[i][0]);
-        put_quoted(&world, key, (uint8_t)(9 + i), 30, body);
-        ck_assert(services_routes_namespace(look(&world), name, sizeof(name)));
-        ck_assert_str_eq(name, steps[i][2]);
-    }
     end(&world);
 }
 END_TEST
@@ -810,6 +790,19 @@ START_TEST(changes_do_not_restart_a_full_scan)
 }
 END_TEST
 
+/* As when a node without a proxy accepts it. */
+START_TEST(a_confined_service_gets_no_port_of_the_proxy)
+{
+    struct world world = begin();
+    char body[] = OLD_SERVICE("'shoal':{'ports':{'80/0':[0,true,false,true]}},", 80);
+    put_quoted(&world, "services/default/old", 2, 10, body);
+    ck_assert_str_ne(taken(&world, "old"), "");
+    put_service(&world, "young", 1, 30, "'type':'LoadBalancer','ports':[{'port':80}]");
+    ck_assert_str_eq(taken(&world, "young"), "");
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/service/services");
@@ -840,7 +833,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
     tcase_add_loop_test(tcase, a_kept_port_goes_to_an_ingress_of_its_owner_or_of_an_administrator,
                         0, ARRAY_LENGTH(handovers));
-    tcase_add_test(tcase, the_routes_have_one_namespace_or_several);
+    tcase_add_test(tcase, a_confined_service_gets_no_port_of_the_proxy);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

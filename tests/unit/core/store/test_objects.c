@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "store/kept_ports.h"
 #include "store/lineage.h"
@@ -586,8 +588,18 @@ END_TEST
 static void put_port_tombstone(struct store *store, const char *key, uint8_t ms, uint8_t port)
 {
     struct wire_object tombstone = make_tombstone(key, ms, 2, 1, ms);
-    tombstone.ports = (struct bytes){(const uint8_t[]){0, 0, port, 0}, 4};
+    uint8_t ports[16] = {0, 0, port};
+    store_be(ports + 3, WALL_0 + ms, 6);
+    store_be(ports + 9, WALL_0 + ms, 6);
+    tombstone.ports = (struct bytes){ports, sizeof(ports)};
     (void)put_object(store, &tombstone);
+}
+
+static const char *port_owner(const struct store *store, wall_ms_t wall_ms, uint8_t protocol,
+                              uint16_t port)
+{
+    const struct kept_port *kept = store_kept_port(store, wall_ms, protocol, port);
+    return kept != NULL ? kept->namespace_name : NULL;
 }
 
 START_TEST(a_new_node_learns_the_ports_of_deleted_services)
@@ -600,10 +612,39 @@ START_TEST(a_new_node_learns_the_ports_of_deleted_services)
     for (int i = 0; i < 4; i++)
         (void)exchange(joined, old, at_ms(100), &(struct exchange){0});
     const struct store *asked = _i == 0 ? old : joined;
-    ck_assert_pstr_eq(store_port_owner(asked, WALL_0 + HOUR_MS / 4, 0, 1), "bank");
-    ck_assert_ptr_null(store_port_owner(asked, WALL_0 + HOUR_MS / 4 + 3, 0, 1));
-    ck_assert_ptr_null(store_port_owner(asked, WALL_0, 0, 10));
-    ck_assert_pstr_eq(store_port_owner(asked, WALL_0, 0, 11), "greedy");
+    ck_assert_pstr_eq(port_owner(asked, WALL_0 + HOUR_MS / 4, 0, 1), "bank");
+    ck_assert_ptr_null(port_owner(asked, WALL_0 + HOUR_MS / 4 + 3, 0, 1));
+    ck_assert_ptr_null(port_owner(asked, WALL_0, 0, 10));
+    ck_assert_pstr_eq(port_owner(asked, WALL_0, 0, 11), "greedy");
+    store_free(old);
+    store_free(joined);
+}
+END_TEST
+
+static size_t release_first_byte(const struct store_object *object, struct bytes next,
+                                 struct kept_port ports[static STORE_RELEASED_PORTS_MAX])
+{
+    ports[0] = (struct kept_port){.number = object->body.data[0]};
+    return 1;
+}
+
+START_TEST(later_versions_list_a_released_port_without_renewing_it)
+{
+    static const char *const steps[] = {"a", "b", "c", ""};
+    struct store *old = make_store(1), *joined = make_store(3);
+    struct store_change change;
+    store_keep_ports(old, release_first_byte);
+    for (uint64_t i = 0; i < 3 + (uint64_t)_i; i++) {
+        const struct store_request request = {.verb = i < 3 ? STORE_APPLY : STORE_DELETE,
+                                              .key = "services/bank/s",
+                                              .body = bytes_of_string(steps[i]),
+                                              .new_uid = {1}};
+        ck_assert_int_eq(store_write(old, at_ms(10 * i), &request, &change, &ERROR_INIT), 0);
+    }
+    for (int i = 0; i < 4; i++)
+        (void)exchange(joined, old, at_ms(100), &(struct exchange){0});
+    ck_assert_pstr_eq(port_owner(joined, WALL_0 + HOUR_MS / 4 + 9, 0, 'a'), "bank");
+    ck_assert_ptr_null(port_owner(joined, WALL_0 + HOUR_MS / 4 + 10, 0, 'a'));
     store_free(old);
     store_free(joined);
 }
@@ -614,6 +655,7 @@ int main(void)
     Suite *suite = suite_create("core/store/objects");
     TCase *tcase = tcase_create("objects");
     tcase_add_loop_test(tcase, a_new_node_learns_the_ports_of_deleted_services, 0, 2);
+    tcase_add_loop_test(tcase, later_versions_list_a_released_port_without_renewing_it, 0, 2);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, merge_rules, 0, ARRAY_LENGTH(scenarios));
     tcase_add_loop_test(tcase, only_a_lost_write_of_a_user_is_reported, 0, 4);

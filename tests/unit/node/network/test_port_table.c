@@ -100,25 +100,7 @@ START_TEST(a_namespace_cannot_collect_idle_ports)
         ck_assert(takes(wanted));
     }
     ck_assert_uint_eq(table.count, PORT_IDLE_MAX + 2);
-    ck_assert_str_eq(port_table_find_shared(&table, IPPROTO_TCP, 22, "bank")->namespace_name,
-                     "bank");
-}
-END_TEST
-
-START_TEST(a_namespace_gets_the_proxys_port_if_nobody_else_has_used_it)
-{
-    const bool is_shared = _i > 0;
-    if (is_shared)
-        ck_assert(takes(_i == 1 ? OWNER(PORT_SHOAL, "(proxy)", false)
-                                : OWNER(PORT_SHOAL, "bank", false)));
-    ck_assert(takes(OWNER(PORT_SHOAL, "shop", false)));
-    ck_assert(!takes(OWNER(PORT_SERVICE, "shop", true)));
-    reboot();
-    ck_assert(port_table_find_shared(&table, IPPROTO_TCP, 22, "bank") != NULL);
-    ck_assert(!takes(OWNER(PORT_SERVICE, "bank", true)));
-    ck_assert((port_table_find_shared(&table, IPPROTO_TCP, 22, "shop") != NULL) == is_shared);
-    ck_assert(takes(OWNER(PORT_SERVICE, "shop", true)) == !is_shared);
-    ck_assert(port_table_has_tcp(&table, PORT_SHOAL, 22) == is_shared);
+    ck_assert_str_eq(port_table_find_shared(&table, IPPROTO_TCP, 22)->namespace_name, "bank");
 }
 END_TEST
 
@@ -133,7 +115,6 @@ int main(void)
     tcase_add_test(tcase, a_namespace_keeps_a_port_while_it_declares_it);
     tcase_add_test(tcase, the_ports_of_the_host_expire);
     tcase_add_test(tcase, a_namespace_cannot_collect_idle_ports);
-    tcase_add_loop_test(tcase, a_namespace_gets_the_proxys_port_if_nobody_else_has_used_it, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -73,7 +73,7 @@ bool services_may_route_to(const struct services *services,
 /* Asserts the invariants. O(n^2). */
 void services_validate(const struct services *services);
 
-/* Lists the ports that a Service requests on the nodes, and none for another object. */
+/* Lists the ports that a Service releases on the nodes, and none for another object. */
 store_list_ports service_list_ports;
 
 #endif

@@ -34,13 +34,10 @@ int podnet_check_owners(struct podnet *podnet, const struct podnet_pod *pod, str
 enum podnet_proxy_state { PODNET_PROXY_FAILED, PODNET_PROXY_CLOSED, PODNET_PROXY_OPEN };
 /* Tells the proxy's socket from one of the host. Call it before the proxy listens. */
 void podnet_note_proxy(struct podnet *podnet, size_t index, enum podnet_proxy_state state);
-/* Names the only namespace that the proxy serves, or "" if there are several. */
-void podnet_note_proxy_namespace(struct podnet *podnet, const char *namespace_name);
 /* Returns true if the host, a Service or a pod owned the port at the last review. */
 bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index);
-/* Likewise for a Service or Shoal. `ret_name` is the namespace that it served, if any. The proxy
- * does not count if it has served only the namespace `asker`. */
+/* Likewise for a Service or Shoal. `ret_name` is the Service's namespace, or else no valid name. */
 bool podnet_find_port_owner(struct podnet *podnet, uint8_t protocol, uint16_t port,
-                            const char *asker, char ret_name[static PODNET_NAMESPACE_BYTES]);
+                            char ret_name[static PODNET_NAMESPACE_BYTES]);
 
 #endif
