@@ -15,7 +15,7 @@
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "gateway/controller.h"
-#include "model/kube/shoal.h"
+#include "model/kind.h"
 #include "service/refresh.h"
 #include "shoal/durability.h"
 #include "src/core/step/cluster/cluster.h"
@@ -42,29 +42,13 @@
 
 _Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
 
-#define SMALL_VERSION_BYTES_MAX 4096
-
-/* Controllers search earlier versions for pod templates, run-once permits and undone moves of
- * volumes. Nodes also keep the images that earlier templates name. The dashboard shows what changed
- * in the objects that people edit. */
+/* Controllers search earlier versions for pod templates, and nodes keep their images. */
 static bool needs_earlier_body(const struct store_object *version)
 {
-    static const enum {
-        NONE,
-        ALL,
-        SMALL,
-        PERMITS
-    } searched[MODEL_KINDS_COUNT] = {
-        [MODEL_KIND_JOBPROGRESS] = PERMITS, [MODEL_KIND_VOLUMEBINDING] = ALL,
-        [MODEL_KIND_CONFIGMAP] = SMALL,     [MODEL_KIND_SERVICE] = SMALL,
-        [MODEL_KIND_INGRESS] = SMALL,       [MODEL_KIND_NETWORKPOLICY] = SMALL,
-    };
     const struct model_kind_info *kind = model_key_kind(version->key);
     return kind != NULL &&
-           (kind->pod_keys != NULL || searched[kind->kind] == ALL ||
-            (searched[kind->kind] == SMALL &&
-             version->body.size_bytes <= SMALL_VERSION_BYTES_MAX) ||
-            (searched[kind->kind] == PERMITS && KUBE_OF(permit, version)->step != 0));
+           (kind->pod_keys != NULL ||
+            (kind->keeps_replaced != NULL && kind->keeps_replaced(version->body, version->memo)));
 }
 
 static struct store *new_store(const struct core_config *config)

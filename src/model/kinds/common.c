@@ -244,3 +244,10 @@ void model_cell_attributes_class(const json_t *object, struct model_cell *cell)
     if (cell->text.size_bytes == 0)
         model_cell_unset(object, cell);
 }
+
+#define SMALL_VERSION_BYTES_MAX 4096
+
+bool model_keeps_small(struct bytes body, struct memo *memo)
+{
+    return body.size_bytes <= SMALL_VERSION_BYTES_MAX;
+}

@@ -11,6 +11,9 @@
 
 #define MODEL_SECONDS_MAX 2147483647
 
+/* The `keeps_replaced` of the kinds that people edit. The dashboard shows what changed in them. */
+bool model_keeps_small(struct bytes body, struct memo *memo);
+
 /* Reports an error if the selector does not match the template's labels. */
 void model_check_selection(struct model_checker *checker, const json_t *object,
                            const struct model_path *path);

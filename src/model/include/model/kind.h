@@ -117,6 +117,7 @@ struct model_checker;
 struct model_column;
 struct model_custom_version;
 struct derivation;
+struct memo;
 struct model_schema_object;
 struct model_workload;
 
@@ -212,6 +213,9 @@ struct model_kind_info {
     /* Returns true if pods default to the hostname "NAME-SLOT" instead of the pod name. May be
      * NULL. */
     bool (*has_indexed_hostnames)(const json_t *object);
+    /* Returns true if the store must keep this body after its version was replaced (proto/state.md
+     * 3.5). May be NULL. A kind with `pod_keys` keeps all. */
+    bool (*keeps_replaced)(struct bytes body, struct memo *memo);
     const struct model_schema_object *schema; /* NULL if users cannot write this kind. */
     /* Reports changes to immutable fields. May modify both canonical objects. NULL if all fields
      * are mutable. */

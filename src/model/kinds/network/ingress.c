@@ -370,6 +370,7 @@ const struct model_kind_info model_kind_ingress = {
     .singular = "ingress",
     .short_name = "ing",
     .namespaced = true,
+    .keeps_replaced = model_keeps_small,
     .writable = true,
     .schema = &model_schema_ingress,
     MODEL_LIST(columns),

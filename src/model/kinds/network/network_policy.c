@@ -93,6 +93,7 @@ const struct model_kind_info model_kind_networkpolicy = {
     .singular = "networkpolicy",
     .short_name = "netpol",
     .namespaced = true,
+    .keeps_replaced = model_keeps_small,
     .writable = true,
     .schema = &model_schema_network_policy,
     MODEL_LIST(columns),

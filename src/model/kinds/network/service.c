@@ -290,6 +290,7 @@ const struct model_kind_info model_kind_service = {
     .short_name = "svc",
     .category = "all",
     .namespaced = true,
+    .keeps_replaced = model_keeps_small,
     .writable = true,
     .name_is_label = true,
     .routes_to_pods = true,

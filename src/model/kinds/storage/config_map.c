@@ -50,6 +50,7 @@ const struct model_kind_info model_kind_configmap = {
     .singular = "configmap",
     .short_name = "cm",
     .namespaced = true,
+    .keeps_replaced = model_keeps_small,
     .writable = true,
     .holds_data = true,
     .schema = &model_schema_config_map,

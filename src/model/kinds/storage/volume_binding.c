@@ -9,6 +9,12 @@ static const struct model_column columns[] = {
     MODEL_COLUMN_AGE,
 };
 
+/* Controllers search earlier versions for a move that was undone. */
+static bool keeps_every_binding(struct bytes body, struct memo *memo)
+{
+    return true;
+}
+
 const struct model_kind_info model_kind_volumebinding = {
     .kind = MODEL_KIND_VOLUMEBINDING,
     MODEL_GROUP_VERSION("shoal.dev", "v1"),
@@ -16,6 +22,7 @@ const struct model_kind_info model_kind_volumebinding = {
     .plural = "volumebindings",
     .singular = "volumebinding",
     .namespaced = true,
+    .keeps_replaced = keeps_every_binding,
     .affects_placement = true,
     .owns_volume_data = true,
     MODEL_LIST(columns),
