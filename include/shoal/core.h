@@ -285,6 +285,7 @@ struct core_request {
     const char *companion_key;
     uint64_t companion_hlc;
     bool dry_run;
+    bool confirms_base; /* A dry run asks the coordinator too, as a write would. */
     /* The write raises the usage of a ResourceQuota. Until it is stored or has failed, no other
      * such write in its namespace is admitted (shoal/quotas.h). */
     bool charges_quota;

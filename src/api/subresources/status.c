@@ -481,17 +481,20 @@ static bool admit_result(struct write *write, bool with_metadata)
 static bool write_status(struct write *write, bool with_metadata)
 {
     struct core_request *core_request = &write->core_request;
+    const bool changes = changes_status(write);
     (void)write_keep(&write->response, result_of(write, with_metadata));
     write->respond = respond_written;
     if (!deletes_object(write))
         warn_of_computed_fields(write);
-    if (core_request->dry_run && changes_status(write))
+    if (core_request->dry_run && changes)
         status_add_managers(write->response, write->status.next);
-    if (core_request->dry_run || !changes_status(write)) {
+    if (core_request->dry_run || (!changes && write->has_committed)) {
         respond_json(write->request, 200, json_incref(write->response));
         return false;
     }
-    if (deletes_object(write)) {
+    /* A write that changes nothing here may still change the coordinator's newer status. */
+    core_request->dry_run = core_request->confirms_base = !changes;
+    if (changes && deletes_object(write)) {
         core_request->verb = CORE_DELETE;
         core_request->key = object_key_of(write, write->key);
     } else {

@@ -355,6 +355,18 @@ START_TEST(an_update_and_a_status_update_of_one_version_have_one_winner)
 }
 END_TEST
 
+static void write_unseen_status(void)
+{
+    char body[300];
+    TEXT_FORMAT(body, "{\"object\":\"%s\"," CONDITION "}", key);
+    step_peer(&(struct event){.kind = EVENT_REQUEST,
+                              .request = {.id = 1,
+                                          .verb = CORE_APPLY,
+                                          .key = status_key,
+                                          .body = {(const uint8_t *)body, strlen(body)}}},
+              false);
+}
+
 START_TEST(a_status_that_only_the_coordinator_has_is_a_conflict)
 {
     static const char *const formats[][3] = {
@@ -369,16 +381,30 @@ START_TEST(a_status_that_only_the_coordinator_has_is_a_conflict)
     create_service();
     if (_i >= 3) /* After the handover, a write is proposed without a fetch. */
         run(30000);
-    TEXT_FORMAT(body, "{\"object\":\"%s\"," CONDITION "}", key);
-    step_peer(&(struct event){.kind = EVENT_REQUEST,
-                              .request = {.id = 1,
-                                          .verb = CORE_APPLY,
-                                          .key = status_key,
-                                          .body = {(const uint8_t *)body, strlen(body)}}},
-              false);
+    write_unseen_status();
     TEXT_FORMAT(body, "%.*s%s%s", (int)(mark - format), format, version, mark + 1);
     expect(formats[_i % 3][0], url, formats[_i % 3][1], body, 409);
     assert_written(false, true);
+}
+END_TEST
+
+#define NO_CONDITIONS "\"status\":{\"conditions\":null}"
+
+START_TEST(a_status_write_that_changes_nothing_here_asks_the_coordinator)
+{
+    const bool is_conditional = _i % 2 == 1;
+    char body[200];
+    create_service();
+    if (_i >= 2) /* Ends the handover. */
+        run(30000);
+    TEXT_FORMAT(body, "{\"metadata\":{\"resourceVersion\":\"%s\"}," NO_CONDITIONS "}",
+                is_conditional ? version : "");
+    expect("PATCH", status_url, MERGE, body, 200);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
+    ck_assert_ptr_null(core_get(rig.core, status_key));
+    write_unseen_status();
+    expect("PATCH", status_url, MERGE, body, is_conditional ? 409 : 200);
+    assert_written(false, is_conditional);
 }
 END_TEST
 
@@ -668,6 +694,7 @@ int main(void)
     tcase_add_test(tcase, a_claim_waits_until_its_coordinator_is_declared_dead);
     tcase_add_loop_test(tcase, an_update_and_a_status_update_of_one_version_have_one_winner, 0, 4);
     tcase_add_loop_test(tcase, a_status_that_only_the_coordinator_has_is_a_conflict, 0, 4);
+    tcase_add_loop_test(tcase, a_status_write_that_changes_nothing_here_asks_the_coordinator, 0, 4);
     tcase_add_test(tcase, concurrent_writes_do_not_share_the_last_unit_of_a_quota);
     tcase_add_test(tcase, only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace);
     tcase_add_loop_test(tcase, a_write_of_an_event_survives_a_fault_of_its_holder, 0,

@@ -104,7 +104,7 @@ static bool involves_peers(const struct core *core, const char *key)
 
 bool commits_are_needed(struct core *core, const struct core_request *request)
 {
-    return request->commit != CORE_COMMIT_LOCAL && !request->dry_run &&
+    return request->commit != CORE_COMMIT_LOCAL && (!request->dry_run || request->confirms_base) &&
            involves_peers(core, request->key);
 }
 
