@@ -487,6 +487,7 @@ static void settle(struct core *core, bool pauses_control)
         records_announce_complete(core);
     rounds_assume_synced(core);
     commits_settle(core); /* Before the controllers, so that they see a write in the same step. */
+    keys_request_digests(core);
     bans_settle(core);
     if (core->resources_due)
         resources_publish(core);

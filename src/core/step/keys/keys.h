@@ -21,5 +21,7 @@ void keys_ring_changed(struct core *core);
 /* ---- rotation.c */
 /* Handles CORE_KEY_INSTALL, CORE_KEY_USE and CORE_KEY_REMOVE. */
 int keys_change(struct core *core, const struct core_request *request, struct error *error);
+/* Once a new data key is on disk, saves the rotation the wait for anti-entropy rounds. */
+void keys_request_digests(struct core *core);
 
 #endif

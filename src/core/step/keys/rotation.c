@@ -5,6 +5,13 @@
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
 #include "src/core/step/keys/keys.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
+#include "src/core/step/writes/commits.h"
+
+/* How long a rotation waits for equal digests after a change of the live members. Under constant
+ * writes they may never be equal, and by then a node that is behind reports it. */
+#define COMPARISON_MS 30000
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
@@ -280,6 +287,33 @@ static size_t retire_others(const struct ring *ring, const struct wire_ring_key 
     return count;
 }
 
+/* Returns true if the peer lacks the state, or was not compared since the live members changed. */
+static bool may_differ(const struct core *core, const struct member_view *view)
+{
+    const boot_ms_t changed_boot_ms = core->commits->changed_boot_ms;
+    boot_ms_t equal_boot_ms, differs_boot_ms;
+    if (view->self || !is_live_status(view->status))
+        return false;
+    digests_seen(core, view->node, &equal_boot_ms, &differs_boot_ms);
+    return peer_lacks_state(core, view->node) ||
+           (equal_boot_ms < changed_boot_ms && core->now.boot_ms < changed_boot_ms + COMPARISON_MS);
+}
+
+void keys_request_digests(struct core *core)
+{
+    if (!core->keys.wants_digests || core->keys.pending_sequence != 0)
+        return;
+    core->keys.wants_digests = false;
+    buf_auto_t digest = BUF_INIT;
+    store_put_digest(core->store, true, &digest);
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (may_differ(core, &view))
+            send_to_node(core, view.node, (struct bytes){digest.data, digest.size_bytes});
+    }
+}
+
 int keys_change(struct core *core, const struct core_request *request, struct error *error)
 {
     struct wire_ring_key changed[1 + CORE_KEYS_MAX], key;
@@ -305,6 +339,8 @@ int keys_change(struct core *core, const struct core_request *request, struct er
         return error_set(error, ERROR_LIMIT, "cannot add a key: the key ring is full");
     if (verdict == RING_CHANGED)
         keys_ring_changed(core);
+    if (key.purpose == WIRE_KEY_PURPOSE_DATA && request->verb == CORE_KEY_INSTALL && request->force)
+        core->keys.wants_digests = true;
     return 0;
 }
 
@@ -320,6 +356,7 @@ struct data_key_step core_data_key_step(const struct core *core)
     struct data_key_step step = {.action = DATA_KEY_RESEAL,
                                  .fingerprint = keys[0]->fingerprint,
                                  .removable = count > 1 ? keys[count - 1]->fingerprint : 0};
+    bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
@@ -330,6 +367,11 @@ struct data_key_step core_data_key_step(const struct core *core)
             step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
             return (struct data_key_step){.action = DATA_KEY_WAIT};
+        else if (may_differ(core, &view))
+            is_catching_up = true;
     }
+    /* A Secret that this node has not received yet would lose its key. */
+    if (is_catching_up && step.removable != 0 && step.action == DATA_KEY_RESEAL)
+        step.action = DATA_KEY_WAIT;
     return step;
 }

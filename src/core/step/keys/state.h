@@ -12,6 +12,7 @@ struct keys {
     struct ring ring, durable;
     /* Disk sequence number of the pending write of `ring`; 0 if there is none. */
     uint64_t pending_sequence;
+    bool wants_digests; /* This node has just replaced the data key. */
     /* When to contact members whose keys differ; BOOT_MS_NEVER if none does. */
     boot_ms_t check_boot_ms;
     boot_ms_t lost_boot_ms; /* Earliest time to contact unreachable members again. */

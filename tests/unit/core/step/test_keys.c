@@ -262,6 +262,23 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
     key_cluster_stop(cluster, 2);
     key_cluster_run(cluster, 30000);
     ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_DEFER);
+
+    /* A node that returns must not remove the key of a Secret that it has not received yet. */
+    static const char secret[] = "secrets/default/missed";
+    const struct core_request write = {
+        .verb = CORE_APPLY, .key = secret, .body = {(const uint8_t *)"{}", 2}};
+    key_cluster_start(cluster, 2);
+    key_cluster_run(cluster, 10000);
+    cluster->peers[2].side = 1;
+    ck_assert_int_eq(key_cluster_request(cluster, 0, write), ERROR_NONE);
+    key_cluster_run(cluster, 30000);
+    cluster->peers[2].side = 0;
+    core = cluster->peers[2].core;
+    for (int ms = 0; core_data_key_step(core).action != DATA_KEY_RESEAL; ms++) {
+        ck_assert_int_lt(ms, 20000);
+        key_cluster_run(cluster, 1);
+    }
+    ck_assert_ptr_nonnull(core_get(core, secret));
     key_cluster_free(cluster);
 }
 END_TEST
