@@ -19,6 +19,8 @@
 /* How long an old pod of a rollout is missing before it is replaced. The update that allowed it to
  * stop may arrive after the one that reports its end. */
 #define RESTORE_DELAY_MS 2000
+/* How long a pod that leaves the queue waits for one of a higher priority that it would repel. */
+#define PRECEDENCE_MS 2000
 
 /* A node whose turn to fill a slot is more than this many turns away does not compute its exact
  * rank yet. By then (5 s), another node has nearly always filled the slot. */
@@ -249,22 +251,39 @@ static bool awaits_rivals(const struct reconcile_context *ctx, struct control_wo
     return false;
 }
 
-/* Returns true while this workload's pods could repel lost old pods of a higher priority. The queue
- * keeps only their resources during RESTORE_DELAY_MS. */
-static bool awaits_restores(const struct reconcile_context *ctx, struct control_workload *workload)
+/* Returns when the pods that have left the queue should have their nodes, or 0 if there are none.
+ */
+static boot_ms_t dequeue_end(const struct control_view *view,
+                             const struct control_workload *workload)
+{
+    boot_ms_t boot_ms = BOOT_MS_NEVER;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++)
+        if (workload->vacancies[i].room_boot_ms != 0)
+            boot_ms = min_u64(boot_ms, workload->vacancies[i].room_boot_ms);
+    return boot_ms != BOOT_MS_NEVER ? boot_ms + stretched_ms(view, PRECEDENCE_MS) : 0;
+}
+
+/* Returns true while this workload's pods could repel those of a higher priority that are about to
+ * be placed: lost old pods, and pods that got room together with its own. The queue orders pods
+ * only by their resources. */
+static bool awaits_repelled(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     const struct control_view *view = ctx->view;
     if (workload->vacancies_count == 0 || !affinity_applies(ctx->control, view, workload))
         return false;
+    const boot_ms_t own_boot_ms = dequeue_end(view, workload);
     for (struct control_workload *other = unfinished_from(ctx->control, ""); other != NULL;
          other = unfinished_after(other)) {
-        if (other == workload || restore_end(view, other) <= view->now.boot_ms)
-            continue;
         const struct pod_profile *old = profile_find(other, other->stable.template_hash, 0);
-        if ((old != NULL ? old->priority : other->priority) > workload->priority &&
+        boot_ms_t end_boot_ms = 0;
+        if ((old != NULL ? old->priority : other->priority) > workload->priority)
+            end_boot_ms = restore_end(view, other);
+        if (other->priority > workload->priority && own_boot_ms > view->now.boot_ms)
+            end_boot_ms = max_u64(end_boot_ms, min_u64(own_boot_ms, dequeue_end(view, other)));
+        if (other != workload && end_boot_ms > view->now.boot_ms &&
             (affinity_may_select(view, other, workload, true) ||
              affinity_may_select(view, workload, other, true)))
-            return !workload_has_reached(ctx, workload, restore_end(view, other));
+            return !workload_has_reached(ctx, workload, end_boot_ms);
     }
     return false;
 }
@@ -272,7 +291,7 @@ static bool awaits_restores(const struct reconcile_context *ctx, struct control_
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {
-    if (ctx->view->leaving || awaits_rivals(ctx, workload) || awaits_restores(ctx, workload))
+    if (ctx->view->leaving || awaits_rivals(ctx, workload) || awaits_repelled(ctx, workload))
         return;
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];
