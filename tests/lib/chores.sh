@@ -131,7 +131,7 @@ chore_resize_volume() {
     project_edit compose.yaml 's/{replicas: 1,/{size: 10Gi, replicas: 1,/'
     project_up
     expect_equal "the size from the file" 10Gi "$(user_shell "$size")"
-    expect_soon 120 "a warning about the large directory" user_shell 'shoal status | grep "PVC data is in a directory"'
+    expect_soon 120 "a warning about the large directory" user_shell 'shoal status | grep "PVC default/data is in a directory"'
     follow how-to/volumes.md 'shoal annotate pvc data shoal.dev/filesystem'
 }
 
