@@ -258,8 +258,8 @@ static boot_ms_t dequeue_end(const struct control_view *view,
 {
     boot_ms_t boot_ms = BOOT_MS_NEVER;
     for (uint32_t i = 0; i < workload->vacancies_count; i++)
-        if (workload->vacancies[i].room_boot_ms != 0)
-            boot_ms = min_u64(boot_ms, workload->vacancies[i].room_boot_ms);
+        if (workload->vacancies[i].placed_boot_ms != 0)
+            boot_ms = min_u64(boot_ms, workload->vacancies[i].placed_boot_ms);
     return boot_ms != BOOT_MS_NEVER ? boot_ms + stretched_ms(view, PRECEDENCE_MS) : 0;
 }
 
