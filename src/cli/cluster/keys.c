@@ -15,8 +15,8 @@
 
 #define KEYS_PATH "/shoal/v1/keys"
 #define POLL_MS   200
-/* Default timeout; enough to broadcast, repair missed updates and detect a failed node. */
-#define TIMEOUT_TEXT "60s"
+/* Default timeout; enough to broadcast, detect a failed node and compare digests twice. */
+#define TIMEOUT_TEXT "90s"
 /* Kubernetes' client libraries read their token again once a minute. */
 #define OVERLAP_TEXT   "2m"
 #define OVERLAP_MS_MAX (24 * UINT64_C(3600000))

@@ -295,7 +295,18 @@ START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
     assert_data_keys(cluster, 2, 78); /* The newer key. */
     ck_assert_int_eq(remove_other(cluster, 1, 78), ERROR_CONFLICT);
     ck_assert_int_eq(remove_other(cluster, 1, 79), ERROR_NOT_FOUND);
-    ck_assert_int_eq(remove_other(cluster, 1, 77), ERROR_NONE);
+    /* The old key must outlast every copy of a Secret that it encrypts. */
+    const struct core_request reseal = {
+        .verb = CORE_APPLY, .key = "secrets/default/a", .body = {(const uint8_t *)"{}", 2}};
+    cluster->peers[1].side = 1;
+    ck_assert_int_eq(key_cluster_request(cluster, 1, reseal), ERROR_NONE);
+    for (int tries = 0; remove_other(cluster, 1, 77) != ERROR_NONE; tries++) {
+        ck_assert_int_lt(tries, 25);
+        key_cluster_run(cluster, 200);
+        cluster->peers[1].side = 0;
+    }
+    for (size_t i = 0; i < cluster->count; i++)
+        ck_assert_ptr_nonnull(core_get(cluster->peers[i].core, reseal.key));
     key_cluster_run(cluster, SOON_MS);
     assert_data_keys(cluster, 1, 78);
     /* Data keys do not block a rotation. */
