@@ -8,6 +8,8 @@
  * within 5 s of a partition. After a start or a pause, it is false until the voters have responded.
  * In a two-node cluster, the only voter is the majority. O(voters log members). */
 bool core_sees_majority(const struct core *core);
+/* Returns true if it also has caught up since it last did not (docs/adr/0300). */
+bool core_is_current(const struct core *core);
 /* Fails with ERROR_UNAVAILABLE and the remedy while this node rejects the writes that need a
  * majority. Coordinated writes check this by themselves. */
 int core_require_majority(const struct core *core, struct error *error);

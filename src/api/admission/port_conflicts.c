@@ -4,6 +4,7 @@
 
 #include "api/ingress.h"
 #include "api/tenants.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/gateway.h"
@@ -16,8 +17,10 @@
 #include "service/port_requests.h"
 #include "shoal/gateways.h"
 #include "shoal/kept_ports.h"
+#include "shoal/majority.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
 #include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"
 
@@ -28,6 +31,7 @@ struct write_check {
     struct core *core;
     const char *key, *namespace_name, *name;
     struct bytes body;
+    bool may_claim;    /* The write may add a host or a port. */
     struct buf reason; /* Empty if the write is allowed. */
 };
 
@@ -89,12 +93,23 @@ static void check_proxy_ports(struct write_check *check)
     }
 }
 
+/* An annotation can name the class of an Ingress. */
+static bool changes_routes(const struct write_check *check)
+{
+    const struct store_object *stored = core_get(check->core, check->key);
+    return stored == NULL ||
+           !bytes_equal(slice_member(stored->body, "spec"), slice_member(check->body, "spec")) ||
+           !bytes_equal(slice_member(slice_from_member(stored->body, "metadata"), "annotations"),
+                        slice_member(slice_from_member(check->body, "metadata"), "annotations"));
+}
+
 static void check_ingress(struct write_check *check)
 {
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
     if (model_ingress_decode(check->body, &ingress, &error) < 0)
         return; /* The Ingress is not served, and its status explains why. */
+    check->may_claim = changes_routes(check);
     if (ingress_is_served(check->core, ingress.class_name) &&
         services_ingress_allows(core_services(check->core), check->key, &ingress,
                                 check->body.size_bytes, &check->reason))
@@ -111,6 +126,9 @@ static void check_ingress_class(struct write_check *check)
 static void check_gateway_object(struct write_check *check)
 {
     const struct store_object *stored = core_get(check->core, check->key);
+    const enum model_gateway_kind kind = model_gateway_kind_of(check->key);
+    check->may_claim =
+        (kind == MODEL_GATEWAY || model_gateway_kinds[kind].is_route) && changes_routes(check);
     (void)core_services(check->core);
     if (core_gateway_allows(check->core, check->key, check->body, &check->reason) &&
         stored != NULL &&
@@ -230,6 +248,7 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
 static void check_service_port(struct write_check *check, enum model_protocol protocol,
                                uint16_t port)
 {
+    check->may_claim = true;
     if (services_is_ingress_port(core_services(check->core), protocol, port) &&
         is_confined_writer(check->api, check->user, check->namespace_name))
         buf_printf(&check->reason,
@@ -355,6 +374,21 @@ bool exposure_allows_deletion(struct api_request *request, const struct resource
     return allowed;
 }
 
+/* An outdated node does not know the owners that the checks protect (docs/adr/0300). */
+static bool node_may_grant(struct api_request *request, const struct write_check *check)
+{
+    if (!check->may_claim || !is_confined_writer(check->api, check->user, check->namespace_name))
+        return true;
+    trust_require_majority(request);
+    if (core_is_current(check->core))
+        return true;
+    respond_header(request, "Retry-After", "1");
+    respond_failure(request, 503, "ServiceUnavailable", NULL,
+                    "this node is cut off or still catching up, so it cannot tell which hosts and "
+                    "ports are free; try again, or use another node");
+    return false;
+}
+
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object)
 {
@@ -382,7 +416,7 @@ bool exposure_allows(struct api_request *request, const char *key,
                                        : info->plural,
                         object->key.name, buf_text(&check.reason));
     buf_fini(&check.reason);
-    return allowed;
+    return allowed && node_may_grant(request, &check);
 }
 
 bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,

@@ -556,6 +556,21 @@ START_TEST(trust_and_new_privileges_ask_the_voters)
 }
 END_TEST
 
+START_TEST(the_claims_of_a_tenant_ask_the_voters)
+{
+#define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
+    obtain(owner, ACCESS, TENANT, tenant);
+    rig.quorum_submits_count = 0;
+    post(owner, INGRESSES, "{'metadata':{'name':'i'},'spec':{'rules':[{'host':'a.io'}]}}", 201);
+    patch(tenant, INGRESSES "/i", "{'metadata':{'labels':{'a':'b'}}}", 200);
+    ck_assert_uint_eq(rig.quorum_submits_count, 0);
+    patch(tenant, INGRESSES "/i", "{'spec':{'rules':[{'host':'b.io'}]}}", 200);
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 201);
+    patch(tenant, BALANCERS "/s", "{'spec':{'selector':{'a':'b'}}}", 200);
+    ck_assert_uint_eq(rig.quorum_submits_count, 2);
+}
+END_TEST
+
 START_TEST(a_node_keeps_the_ports_of_a_service_that_it_never_served)
 {
 #define THEIRS NAMESPACES "/kube-public/services"
@@ -680,6 +695,7 @@ int main(void)
     tcase_add_test(tcase, trust_and_new_privileges_ask_the_voters);
     tcase_add_loop_test(tcase, a_node_keeps_the_ports_of_a_service_that_it_never_served, 0, 3);
     tcase_add_loop_test(tcase, a_tenant_needs_approval_for_a_port_of_the_proxy, 0, 3);
+    tcase_add_test(tcase, the_claims_of_a_tenant_ask_the_voters);
     tcase_add_test(tcase, a_service_returns_to_a_port_for_which_an_ingress_waits);
     tcase_add_loop_test(tcase, the_loser_of_a_race_does_not_keep_the_owner_from_its_port, 0, 2);
     tcase_add_test(tcase, a_former_owner_takes_no_port_from_its_successor);

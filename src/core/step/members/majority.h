@@ -11,6 +11,7 @@ struct majority {
     uint64_t wanted;            /* Polls run until this one is answered. */
     uint64_t proof;             /* The first poll after this node's last absence. */
     uint64_t probes_failed;     /* The count of the membership module, when it was last read. */
+    boot_ms_t absent_boot_ms;   /* When this node last did not see the majority. */
 
     /* The running poll. */
     uint64_t responders[ROSTER_TARGETS_MAX];

@@ -808,6 +808,28 @@ START_TEST(a_returning_node_learns_that_its_object_was_deleted)
 }
 END_TEST
 
+/* The node is cut off, or in the second run, stopped. */
+START_TEST(a_returning_node_is_current_only_once_it_has_what_it_missed)
+{
+    ck_assert(core_is_current(c.peers[first].core));
+    isolate(first, true);
+    if (_i == 1)
+        cluster_kill(&c, first);
+    cluster_run(&c, 30000);
+    ck_assert_int_eq(await(swap(a, "{}"), 6000), ERROR_NONE);
+    cluster_run(&c, 30000);
+    isolate(first, false);
+    if (_i == 1)
+        cluster_start(&c, first);
+    for (int ms = 0; !core_is_current(c.peers[first].core); ms++) {
+        ck_assert_int_lt(ms, 9000);
+        ck_assert(core_is_current(c.peers[a].core));
+        cluster_run(&c, 1);
+    }
+    ck_assert(cluster_has(&c, first, KEY));
+}
+END_TEST
+
 /* Returns the first three peers in the key's order as a bit mask. */
 static uint32_t preferred_peers(void)
 {
@@ -1114,6 +1136,7 @@ int main(void)
     tcase_add_test(tcase, a_write_that_has_lost_is_not_confirmed_by_a_majority);
     tcase_add_test(tcase, a_write_of_a_deleted_object_is_not_confirmed_by_a_majority);
     tcase_add_test(tcase, a_write_that_crosses_the_deletion_by_a_controller_is_a_conflict);
+    tcase_add_loop_test(tcase, a_returning_node_is_current_only_once_it_has_what_it_missed, 0, 2);
     tcase_add_loop_test(tcase, a_returning_node_learns_that_its_object_was_deleted, 0, 2);
     tcase_add_test(tcase, a_handover_asks_a_quorum_of_the_voters);
     tcase_add_test(tcase, a_handover_asks_the_previous_coordinator);
