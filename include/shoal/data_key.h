@@ -5,6 +5,10 @@
 
 #include "shoal/core.h"
 
+/* A sealed value is this mark, and the base64 of the key's fingerprint and the ciphertext. */
+#define DATA_KEY_SEALED_MARK       '!'
+#define DATA_KEY_FINGERPRINT_BYTES 8
+
 struct data_key_step {
     enum {
         DATA_KEY_INSTALL, /* The data key is older than the cluster key: install a new one. */
@@ -21,5 +25,11 @@ struct data_key_step {
 
 /* O(members). */
 struct data_key_step core_data_key_step(const struct core *core);
+
+/* Returns false to stop. It must not step the core. */
+typedef bool core_stale_secret_visit(void *context, const struct store_object *object);
+/* Visits the objects with a value that is not sealed with the current data key. It does not parse
+ * them, so it mistakes other strings that start with the mark for such values. O(Secrets). */
+void core_each_stale_secret(const struct core *core, core_stale_secret_visit *visit, void *context);
 
 #endif

@@ -7,8 +7,6 @@
 #include "base/json/dump.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
-#include "model/object/backup.h"
-#include "shoal/alerts.h"
 #include "shoal/data_key.h"
 #include "src/api/admin/admin.h"
 #include "src/api/request/pending.h"
@@ -23,7 +21,6 @@
  * `core_step`. */
 struct stale {
     struct api *api;
-    uint64_t fingerprint; /* Fingerprint of the current key. */
     struct {
         char *key;
         struct buf sealed;
@@ -51,38 +48,20 @@ static bool reseal_object(const struct api *api, const struct store_object *obje
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }
 
-/* Remembers the result, so that each step does not read all the Secrets of earlier steps. */
-static bool is_resealed(const struct store_object *object, uint64_t fingerprint)
+static bool collect(void *context, const struct store_object *object)
 {
-    static const char memo_key = 0;
-    const uint64_t *known = memo_get(object->memo, &memo_key);
-    if (known != NULL && *known == fingerprint)
+    struct stale *stale = context;
+    struct buf sealed = BUF_INIT;
+    if (!reseal_object(stale->api, object, &sealed) ||
+        bytes_equal(bytes_of_buf(&sealed), object->body)) {
+        buf_fini(&sealed);
         return true;
-    if (!vault_is_sealed_with(object->body, fingerprint))
-        return false;
-    if (known == NULL)
-        memo_put(object->memo, &memo_key, mem_dup(&fingerprint, sizeof(fingerprint)),
-                 sizeof(fingerprint), mem_free);
-    return true;
-}
-
-static void collect(struct stale *stale, const char *prefix)
-{
-    CORE_OBJECTS_FOREACH (object, stale->api->host.core, prefix) {
-        struct buf sealed = BUF_INIT;
-        if (stale->count == OBJECTS_MAX || stale->size_bytes >= RESEALED_BYTES_MAX)
-            return;
-        if (is_resealed(object, stale->fingerprint) ||
-            !reseal_object(stale->api, object, &sealed) ||
-            bytes_equal(bytes_of_buf(&sealed), object->body)) {
-            buf_fini(&sealed);
-            continue;
-        }
-        stale->items[stale->count].key = mem_strdup(object->key);
-        stale->items[stale->count].hlc = object->version.hlc;
-        stale->items[stale->count++].sealed = sealed;
-        stale->size_bytes += sealed.size_bytes;
     }
+    stale->items[stale->count].key = mem_strdup(object->key);
+    stale->items[stale->count].hlc = object->version.hlc;
+    stale->items[stale->count++].sealed = sealed;
+    stale->size_bytes += sealed.size_bytes;
+    return stale->count < OBJECTS_MAX && stale->size_bytes < RESEALED_BYTES_MAX;
 }
 
 static void on_resealed(void *user, enum error_code code, const char *message, struct bytes object)
@@ -95,20 +74,12 @@ static void on_resealed(void *user, enum error_code code, const char *message, s
 
 /* Reseals a batch of objects with the current key, and returns their number. `caller` waits for the
  * last write, so that batches do not pile up in memory. */
-static size_t seal_some(struct api_request *caller, uint64_t fingerprint)
+static size_t seal_some(struct api_request *caller)
 {
     struct api *api = caller->api;
     MEM_AUTO struct stale *stale = MEM_NEW(struct stale);
     stale->api = api;
-    stale->fingerprint = fingerprint;
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        if (kind->sealed)
-            collect(stale, model_key_prefix(kind, NULL, prefix));
-    }
-    collect(stale, MODEL_BACKUP_SETTINGS_KEY);
-    collect(stale, ALERTS_RECEIVER_PREFIX);
+    core_each_stale_secret(api->host.core, collect, stale);
     size_t count = stale->count;
     for (size_t i = 0; i < count; i++) {
         struct buf *sealed = &stale->items[i].sealed;
@@ -142,7 +113,7 @@ enum reseal_step reseal_next(struct api_request *request, struct wire_ring_key *
         return RESEAL_DONE;
     if (step.action == DATA_KEY_WAIT)
         return RESEAL_WAIT;
-    if (seal_some(request, step.fingerprint) > 0)
+    if (seal_some(request) > 0)
         return RESEAL_WRITING;
     *ret_key =
         (struct wire_ring_key){.purpose = WIRE_KEY_PURPOSE_DATA, .fingerprint = step.removable};

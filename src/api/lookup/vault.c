@@ -9,10 +9,9 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/reseal.h"
 #include "seal/at_rest.h"
+#include "shoal/data_key.h"
 
-#define SEALED_MARK       '!' /* Prefix of sealed values; not valid in base64 or JSON. */
-#define FINGERPRINT_BYTES 8
-#define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
+#define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
 /* Where a sealed value is stored, such as "secrets/default/db data password". The value can be
  * decrypted only there. */
@@ -51,11 +50,11 @@ static int seal_value(const struct location *location, const char *text, struct 
         base64_decode(text, &plain);
     else
         buf_append_text(&plain, text);
-    for (int i = FINGERPRINT_BYTES - 1; i >= 0; i--)
+    for (int i = DATA_KEY_FINGERPRINT_BYTES - 1; i >= 0; i--)
         buf_append_byte(&sealed, (uint8_t)(key.fingerprint >> 8 * i));
     format_location(location, &name);
     seal_text(key.secret, buf_text(&name), (struct bytes){plain.data, plain.size_bytes}, &sealed);
-    buf_append_byte(out, SEALED_MARK);
+    buf_append_byte(out, DATA_KEY_SEALED_MARK);
     base64_encode((struct bytes){sealed.data, sealed.size_bytes}, out);
     explicit_bzero(&key, sizeof(key));
     wipe(&plain);
@@ -71,9 +70,9 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
     struct wire_ring_key key;
     buf_auto_t name = BUF_INIT;
     uint64_t fingerprint = 0;
-    if (sealed.size_bytes < FINGERPRINT_BYTES)
+    if (sealed.size_bytes < DATA_KEY_FINGERPRINT_BYTES)
         return error_set(error, ERROR_CORRUPT, "the encrypted value %s is corrupt", location->name);
-    for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
+    for (size_t i = 0; i < DATA_KEY_FINGERPRINT_BYTES; i++)
         fingerprint = fingerprint << 8 | sealed.data[i];
     if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
                                     &key))
@@ -81,8 +80,8 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
                          "%s is encrypted with key %016" PRIx64
                          ", which this cluster does not have",
                          location->name, fingerprint);
-    sealed.data += FINGERPRINT_BYTES;
-    sealed.size_bytes -= FINGERPRINT_BYTES;
+    sealed.data += DATA_KEY_FINGERPRINT_BYTES;
+    sealed.size_bytes -= DATA_KEY_FINGERPRINT_BYTES;
     format_location(location, &name);
     bool opened = seal_text_open(key.secret, buf_text(&name), sealed, plain);
     explicit_bzero(&key, sizeof(key));
@@ -120,7 +119,7 @@ static void convert_one(const struct location *location, json_t *map, convert_va
     const char *text = json_string_value(json_object_get(map, location->name));
     struct buf out = BUF_INIT;
     struct error own = ERROR_INIT;
-    if (text == NULL || (text[0] == SEALED_MARK) == (convert == seal_value))
+    if (text == NULL || (text[0] == DATA_KEY_SEALED_MARK) == (convert == seal_value))
         return;
     if (convert(location, text, &out, &own) == 0)
         json_object_set_new(map, location->name, json_string(buf_text(&out)));
@@ -162,27 +161,4 @@ int vault_open(const struct api_host *host, const char *key, json_t *object, str
 {
     model_reseal_unmark(object);
     return convert_all(host, key, object, open_value, error);
-}
-
-/* Number of leading base64 digits that encode only the key fingerprint, without ciphertext bits. */
-#define WHOLE_DIGITS (FINGERPRINT_BYTES * 8 / 6)
-
-bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint)
-{
-    static const char before[] = {'"', SEALED_MARK};
-    buf_auto_t digits = BUF_INIT;
-    uint8_t bytes[FINGERPRINT_BYTES];
-    bool same = true;
-    for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
-        bytes[i] = (uint8_t)(fingerprint >> 8 * (FINGERPRINT_BYTES - 1 - i));
-    base64_encode((struct bytes){bytes, sizeof(bytes)}, &digits);
-    const uint8_t *end = stored.data + stored.size_bytes;
-    for (const uint8_t *at = stored.data; same && at < end;) {
-        at = memmem(at, (size_t)(end - at), before, sizeof(before));
-        if (at == NULL)
-            break;
-        at += sizeof(before);
-        same = end - at >= WHOLE_DIGITS && memcmp(at, digits.data, WHOLE_DIGITS) == 0;
-    }
-    return same;
 }

@@ -30,6 +30,7 @@ step_lib = static_library('step', combine ? units : files(
     'keys/distribution.c',
     'keys/ring.c',
     'keys/rotation.c',
+    'keys/stale_secrets.c',
     'members/candidates.c',
     'members/capacity.c',
     'members/exclusions.c',

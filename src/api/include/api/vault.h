@@ -18,10 +18,6 @@
  * no data key yet. */
 int vault_seal(const struct api_host *host, const char *key, struct bytes canonical,
                struct buf *sealed, struct error *error);
-/* Returns true if all sealed values in a stored body use the key with this fingerprint. For speed,
- * it does not parse the body, so it may mistake other strings that start with "!" for sealed
- * values. */
-bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint);
 /* Decrypts the values in place. Values that cannot be decrypted stay sealed, and `error` names the
  * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. Removes the
  * mark of a rotation (model/object/reseal.h). */

@@ -24,4 +24,10 @@ int keys_change(struct core *core, const struct core_request *request, struct er
 /* Once a new data key is on disk, saves the rotation the wait for anti-entropy rounds. */
 void keys_request_digests(struct core *core);
 
+/* ---- stale_secrets.c */
+/* Never 0. O(Secrets). */
+uint64_t stale_secrets_digest(const struct core *core);
+/* A `digest` of 0 requests that of the peer. */
+void stale_secrets_send(struct core *core, uint64_t node, uint64_t digest);
+
 #endif

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/minmax.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
 #include "src/core/step/keys/keys.h"
@@ -10,8 +9,8 @@
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 
-/* How long a rotation waits for equal digests. Under constant
- * writes they may never be equal, and by then a node that is behind reports it. */
+/* How long resealing waits for equal digests. Under constant writes they may never be equal, and by
+ * then a node that is behind reports it. The removal of a key has no such limit. */
 #define COMPARISON_MS 30000
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
@@ -288,12 +287,10 @@ static size_t retire_others(const struct ring *ring, const struct wire_ring_key 
     return count;
 }
 
-/* Returns true if the peer lacks the state, or was not compared since the later of
- * `since_boot_ms` and the last change of the live members. */
-static bool may_differ(const struct core *core, const struct member_view *view,
-                       boot_ms_t since_boot_ms)
+/* Returns true if the peer lacks the state, or was not compared since the live members changed. */
+static bool may_differ(const struct core *core, const struct member_view *view)
 {
-    const boot_ms_t changed_boot_ms = max_u64(core->commits->changed_boot_ms, since_boot_ms);
+    const boot_ms_t changed_boot_ms = core->commits->changed_boot_ms;
     boot_ms_t equal_boot_ms, differs_boot_ms;
     if (view->self || !is_live_status(view->status))
         return false;
@@ -312,31 +309,31 @@ void keys_request_digests(struct core *core)
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
-        if (may_differ(core, &view, core->keys.resealed_boot_ms))
+        if (may_differ(core, &view))
             send_to_node(core, view.node, (struct bytes){digest.data, digest.size_bytes});
     }
 }
 
-/* The first request to remove a data key shows that this node has resealed all Secrets. The removal
- * spreads faster than they do, and the loss of this node would then leave no readable copy. */
+/* This node has resealed all that it can. A peer may have a Secret that this node lacks. Or it may
+ * lack a resealed one, and the loss of this node would then leave no readable copy. */
 static int await_resealed(struct core *core, struct error *error)
 {
-    const struct wire_ring_key *used[CORE_KEYS_MAX];
-    ASSERT(ring_of_purpose(&core->keys.ring, WIRE_KEY_PURPOSE_DATA, used, CORE_KEYS_MAX) > 1);
-    if (core->keys.resealed_fingerprint != used[0]->fingerprint) {
-        core->keys.resealed_fingerprint = used[0]->fingerprint;
-        core->keys.resealed_boot_ms = core->now.boot_ms + 1;
-    }
+    const uint64_t digest = stale_secrets_digest(core);
+    struct obstacle obstacle = {.count = 0};
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
-        if (may_differ(core, &view, core->keys.resealed_boot_ms)) {
-            core->keys.wants_digests = true;
-            return error_set(error, ERROR_UNAVAILABLE,
-                             "some live members have not confirmed the re-encrypted Secrets yet");
-        }
+        if (view.self || !is_live_status(view.status) || core_is_banned(core, view.node) ||
+            digests_stale_secrets(core, view.node) == digest)
+            continue;
+        obstruct(&obstacle, view.record);
+        stale_secrets_send(core, view.node, 0);
     }
-    return 0;
+    if (obstacle.count == 0)
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "%zu live members have not confirmed the re-encrypted Secrets yet: %s%s",
+                     obstacle.count, obstacle.names, obstacle.count > 3 ? ", ..." : "");
 }
 
 int keys_change(struct core *core, const struct core_request *request, struct error *error)
@@ -395,10 +392,10 @@ struct data_key_step core_data_key_step(const struct core *core)
             step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
             return (struct data_key_step){.action = DATA_KEY_WAIT};
-        else if (may_differ(core, &view, 0))
+        else if (may_differ(core, &view))
             is_catching_up = true;
     }
-    /* A Secret that this node has not received yet would lose its key. */
+    /* Resealing an outdated Secret could undo an update. */
     if (is_catching_up && step.removable != 0 && step.action == DATA_KEY_RESEAL)
         step.action = DATA_KEY_WAIT;
     return step;

@@ -13,9 +13,6 @@ struct keys {
     /* Disk sequence number of the pending write of `ring`; 0 if there is none. */
     uint64_t pending_sequence;
     bool wants_digests; /* A rotation of the data key waits for the peers' digests. */
-    /* Since `resealed_boot_ms`, all of this node's Secrets use this data key. */
-    uint64_t resealed_fingerprint;
-    boot_ms_t resealed_boot_ms;
     /* When to contact members whose keys differ; BOOT_MS_NEVER if none does. */
     boot_ms_t check_boot_ms;
     boot_ms_t lost_boot_ms; /* Earliest time to contact unreachable members again. */

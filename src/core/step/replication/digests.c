@@ -14,6 +14,7 @@
 struct digest_seen {
     uint64_t node;
     boot_ms_t equal_boot_ms, differs_boot_ms;
+    uint64_t stale_secrets;
 };
 
 /* Returns the index of the first entry that is not below `node`. */
@@ -29,24 +30,41 @@ static bool is_at(const struct core *core, size_t place, uint64_t node)
     return place < core->digests_count && core->digests[place].node == node;
 }
 
-void digests_note(struct core *core, uint64_t node, bool equal)
+/* Returns NULL unless the node is a member, so that the list stays bounded. */
+static struct digest_seen *track_peer(struct core *core, uint64_t node)
 {
     struct member_view view;
     size_t place = place_of(core, node);
     if (!is_at(core, place, node)) {
-        /* Track only members, so that the list stays bounded. */
         if (!member_find(core->members, node, &view))
-            return;
+            return NULL;
         MEM_GROW(core->digests, core->digests_count, core->digests_capacity);
         memmove(&core->digests[place + 1], &core->digests[place],
                 (core->digests_count - place) * sizeof(core->digests[0]));
         core->digests[place] = (struct digest_seen){.node = node};
         core->digests_count++;
     }
-    if (equal)
-        core->digests[place].equal_boot_ms = core->now.boot_ms;
-    else
-        core->digests[place].differs_boot_ms = core->now.boot_ms;
+    return &core->digests[place];
+}
+
+void digests_note(struct core *core, uint64_t node, bool equal)
+{
+    struct digest_seen *seen = track_peer(core, node);
+    if (seen != NULL)
+        *(equal ? &seen->equal_boot_ms : &seen->differs_boot_ms) = core->now.boot_ms;
+}
+
+void digests_note_stale_secrets(struct core *core, uint64_t node, uint64_t digest)
+{
+    struct digest_seen *seen = track_peer(core, node);
+    if (seen != NULL)
+        seen->stale_secrets = digest;
+}
+
+uint64_t digests_stale_secrets(const struct core *core, uint64_t node)
+{
+    const size_t place = place_of(core, node);
+    return is_at(core, place, node) ? core->digests[place].stale_secrets : 0;
 }
 
 void digests_forget(struct core *core, uint64_t node)

@@ -89,9 +89,9 @@ static void send(struct key_cluster *cluster, size_t from, const struct effect *
     struct key_peer *target = &cluster->peers[to];
     uint8_t key_id = effect->key_id != 0 ? effect->key_id : cluster->peers[from].key_ids[0];
     bool stream = effect->kind == EFFECT_STREAM;
-    bool reached = to < cluster->count && target->core != NULL &&
-                   target->side == cluster->peers[from].side &&
-                   (effect->node == 0 || effect->node == target->node);
+    bool reached =
+        to < cluster->count && target->core != NULL && target->side == cluster->peers[from].side &&
+        !(stream && cluster->blocks_streams) && (effect->node == 0 || effect->node == target->node);
     struct key_cluster_packet packet = {
         .at_ms = cluster->now_ms + LATENCY_MS, .from = from, .to = to};
     if (reached && key_cluster_opens(cluster, to, key_id)) {

@@ -39,6 +39,7 @@ struct key_cluster {
     struct key_peer peers[KEY_PEERS_MAX];
     struct key_cluster_packet *packets;
     uint64_t requests;
+    bool blocks_streams;
 };
 
 /* Creates `count` cores with the key FIRST_KEY, and asserts that they join and converge. */

@@ -283,6 +283,50 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
 }
 END_TEST
 
+#define SEALED_WITH_78 "!AAAAAAAAAE4"
+
+static void put_secret(struct key_cluster *cluster, size_t peer, const char *key, const char *value,
+                       int padding_bytes)
+{
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "{\"a\":\"%s%0*d\"}", value, padding_bytes, (int)cluster->requests);
+    const struct core_request write = {.verb = CORE_APPLY, .key = key, .body = bytes_of_buf(&body)};
+    ck_assert_int_eq(key_cluster_request(cluster, peer, write), ERROR_NONE);
+}
+
+/* Tries to remove key 77, each time right after a write of another Secret. */
+static bool removes_amid_writes(struct key_cluster *cluster, size_t peer, uint64_t timeout_ms)
+{
+    for (uint64_t ms = 0; ms < timeout_ms; ms += 200, key_cluster_run(cluster, 200)) {
+        put_secret(cluster, peer, "secrets/default/busy", SEALED_WITH_78, 0);
+        if (remove_other(cluster, peer, 77) == ERROR_NONE)
+            return true;
+    }
+    return false;
+}
+
+/* The peers lack a resealed Secret, or in the second run, have an old one that peer 0 lacks. */
+START_TEST(test_a_data_key_outlasts_every_copy_that_it_encrypts)
+{
+    static const char key[] = "secrets/default/large";
+    struct key_cluster *cluster = key_cluster_new(3, 9);
+    ck_assert_int_eq(install_other(cluster, 0, 77, false), ERROR_NONE);
+    ck_assert_int_eq(install_other(cluster, 0, 78, true), ERROR_NONE);
+    if (_i == 0)
+        put_secret(cluster, 0, key, "!old", 5000);
+    key_cluster_run(cluster, SOON_MS);
+    cluster->blocks_streams = true;
+    put_secret(cluster, (size_t)_i, key, _i == 0 ? SEALED_WITH_78 : "!old", 5000);
+    ck_assert(!removes_amid_writes(cluster, 0, 90000));
+    cluster->blocks_streams = false;
+    put_secret(cluster, (size_t)_i, key, SEALED_WITH_78, 5000);
+    ck_assert(removes_amid_writes(cluster, 0, 10000));
+    for (size_t i = 0; i < cluster->count; i++)
+        ck_assert_mem_eq(core_get(cluster->peers[i].core, key)->body.data, "{\"a\":\"!A", 8);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
 {
     struct key_cluster *cluster = key_cluster_new(9, 9);
@@ -295,18 +339,7 @@ START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
     assert_data_keys(cluster, 2, 78); /* The newer key. */
     ck_assert_int_eq(remove_other(cluster, 1, 78), ERROR_CONFLICT);
     ck_assert_int_eq(remove_other(cluster, 1, 79), ERROR_NOT_FOUND);
-    /* The old key must outlast every copy of a Secret that it encrypts. */
-    const struct core_request reseal = {
-        .verb = CORE_APPLY, .key = "secrets/default/a", .body = {(const uint8_t *)"{}", 2}};
-    cluster->peers[1].side = 1;
-    ck_assert_int_eq(key_cluster_request(cluster, 1, reseal), ERROR_NONE);
-    for (int tries = 0; remove_other(cluster, 1, 77) != ERROR_NONE; tries++) {
-        ck_assert_int_lt(tries, 25);
-        key_cluster_run(cluster, 200);
-        cluster->peers[1].side = 0;
-    }
-    for (size_t i = 0; i < cluster->count; i++)
-        ck_assert_ptr_nonnull(core_get(cluster->peers[i].core, reseal.key));
+    ck_assert(removes_amid_writes(cluster, 1, 1000));
     key_cluster_run(cluster, SOON_MS);
     assert_data_keys(cluster, 1, 78);
     /* Data keys do not block a rotation. */
@@ -559,6 +592,7 @@ int main(void)
     tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
     tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
     tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
+    tcase_add_loop_test(tcase, test_a_data_key_outlasts_every_copy_that_it_encrypts, 0, 2);
     tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
     tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
     tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);
