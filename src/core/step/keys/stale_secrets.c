@@ -17,15 +17,16 @@
 
 static bool is_sealed_with(struct bytes body, uint64_t fingerprint)
 {
-    static const char before[] = {'"', DATA_KEY_SEALED_MARK};
     buf_auto_t digits = BUF_INIT;
     uint8_t bytes[DATA_KEY_FINGERPRINT_BYTES];
     store_be(bytes, fingerprint, sizeof(bytes));
     base64_encode((struct bytes){bytes, sizeof(bytes)}, &digits);
     const uint8_t *at = body.data, *end = body.data + body.size_bytes;
-    while (at < end && (at = memmem(at, (size_t)(end - at), before, sizeof(before))) != NULL) {
-        at += sizeof(before);
-        if (end - at < WHOLE_DIGITS || memcmp(at, digits.data, WHOLE_DIGITS) != 0)
+    while (at < end && (at = memchr(at, DATA_KEY_SEALED_MARK, (size_t)(end - at))) != NULL) {
+        const bool starts_string = at > body.data && at[-1] == '"';
+        at++;
+        if (starts_string &&
+            (end - at < WHOLE_DIGITS || memcmp(at, digits.data, WHOLE_DIGITS) != 0))
             return false;
     }
     return true;
