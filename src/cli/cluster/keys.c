@@ -157,6 +157,21 @@ static int repeat_step(struct rotation *rotation, const char *action, const char
     }
 }
 
+/* Removes the old data keys and cluster keys. Fails with ERROR_CONFLICT if one has to be kept. A
+ * data key that is still needed must not keep a cluster key valid, which may have been stolen. */
+static int remove_replaced_keys(struct rotation *rotation, int64_t forced)
+{
+    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") == 0)
+        return remove_others(rotation, forced);
+    const struct error cause = *rotation->error;
+    rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
+    if (remove_others(rotation, forced) < 0)
+        return -1;
+    return error_set(rotation->error, ERROR_CONFLICT,
+                     "the old key of the Secrets is kept until `shoal key retire` succeeds: %s",
+                     cause.message);
+}
+
 /* Replaces the CA and the signing key: at once if a banned node has them, and otherwise with an
  * overlap. */
 static int renew(struct rotation *rotation)
@@ -177,9 +192,7 @@ static int renew(struct rotation *rotation)
  * again after that. A key that must be kept for an offline node does not prevent it. */
 static int finish_rotation(struct rotation *rotation, int64_t forced)
 {
-    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") < 0)
-        return -1;
-    int result = remove_others(rotation, forced);
+    int result = remove_replaced_keys(rotation, forced);
     if (result < 0 && rotation->error->code != ERROR_CONFLICT)
         return -1;
     const struct error kept = *rotation->error;
@@ -330,9 +343,7 @@ static int remove_kept_keys(struct rotation *rotation, const json_t *ring)
     if (find_state(ring, "installed") != NULL)
         return error_set(rotation->error, ERROR_CONFLICT,
                          "a rotation was interrupted; run `shoal key rotate` again");
-    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") < 0)
-        return -1;
-    if (remove_others(rotation, 0) < 0)
+    if (remove_replaced_keys(rotation, 0) < 0)
         return error_prefix(rotation->error, "run this again later, or run `shoal key revoke ID`");
     return 0;
 }
