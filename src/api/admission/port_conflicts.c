@@ -382,7 +382,8 @@ static bool node_may_grant(struct api_request *request, const struct write_check
     trust_require_majority(request);
     if (core_is_current(check->core))
         return true;
-    respond_header(request, "Retry-After", "1");
+    if (core_require_majority(check->core, &ERROR_INIT) == 0)
+        respond_header(request, "Retry-After", "1");
     respond_failure(request, 503, "ServiceUnavailable", NULL,
                     "this node is cut off or still catching up, so it cannot tell which hosts and "
                     "ports are free; try again, or use another node");
