@@ -16,11 +16,11 @@ struct data_key_step {
         /* A node is unreachable. It may still use the old key, and resealing an object would undo
          * an update that only that node has. Leave the rest to `shoal key retire`. */
         DATA_KEY_DEFER,
-        /* Seal all objects with the key `fingerprint`. Then remove the key `removable`, unless that
+        /* Seal all objects with the current key. Then remove the key `removable`, unless that
          * is 0. */
         DATA_KEY_RESEAL,
     } action;
-    uint64_t fingerprint, removable;
+    uint64_t removable;
 };
 
 /* O(members). */
@@ -28,8 +28,7 @@ struct data_key_step core_data_key_step(const struct core *core);
 
 /* Returns false to stop. It must not step the core. */
 typedef bool core_stale_secret_visit(void *context, const struct store_object *object);
-/* Visits the objects with a value that is not sealed with the current data key. It does not parse
- * them, so it mistakes other strings that start with the mark for such values. O(Secrets). */
+/* Visits the objects that need an old data key, including quarantined ones. O(Secrets). */
 void core_each_stale_secret(const struct core *core, core_stale_secret_visit *visit, void *context);
 
 #endif

@@ -52,7 +52,8 @@ static bool collect(void *context, const struct store_object *object)
 {
     struct stale *stale = context;
     struct buf sealed = BUF_INIT;
-    if (!reseal_object(stale->api, object, &sealed) ||
+    if (core_get(stale->api->host.core, object->key) == NULL ||
+        !reseal_object(stale->api, object, &sealed) ||
         bytes_equal(bytes_of_buf(&sealed), object->body)) {
         buf_fini(&sealed);
         return true;

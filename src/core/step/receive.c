@@ -189,10 +189,7 @@ static bool take_replication(struct core *core, uint64_t node, const struct addr
         relay_take_query(core, node, &message->as.batch_query);
         return true;
     case WIRE_MESSAGE_STALE_SECRETS:
-        if (message->as.stale_secrets.digest == 0)
-            stale_secrets_send(core, node, stale_secrets_digest(core));
-        else
-            digests_note_stale_secrets(core, node, message->as.stale_secrets.digest);
+        stale_secrets_take(core, node, message->as.stale_secrets.digest);
         return true;
     case WIRE_MESSAGE_ARCHIVE_QUERY:
     case WIRE_MESSAGE_ARCHIVE_PAGE:

@@ -25,9 +25,12 @@ int keys_change(struct core *core, const struct core_request *request, struct er
 void keys_request_digests(struct core *core);
 
 /* ---- stale_secrets.c */
-/* Never 0. O(Secrets). */
+/* Returns 0 while a write that needs an old key is undecided. O(Secrets). */
 uint64_t stale_secrets_digest(const struct core *core);
 /* A `digest` of 0 requests that of the peer. */
 void stale_secrets_send(struct core *core, uint64_t node, uint64_t digest);
+void stale_secrets_take(struct core *core, uint64_t node, uint64_t digest);
+/* Fails with ERROR_CONFLICT if a quarantined object, which cannot be resealed, needs an old key. */
+int stale_secrets_check_quarantine(const struct core *core, struct error *error);
 
 #endif

@@ -320,6 +320,10 @@ static int await_resealed(struct core *core, struct error *error)
 {
     const uint64_t digest = stale_secrets_digest(core);
     struct obstacle obstacle = {.count = 0};
+    if (digest == 0)
+        return error_set(error, ERROR_UNAVAILABLE, "a write of a Secret is still in progress");
+    if (stale_secrets_check_quarantine(core, error) != 0)
+        return -1;
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
@@ -379,7 +383,6 @@ struct data_key_step core_data_key_step(const struct core *core)
         keys[0]->created_wall_ms <= live[0]->created_wall_ms)
         return (struct data_key_step){.action = DATA_KEY_INSTALL};
     struct data_key_step step = {.action = DATA_KEY_RESEAL,
-                                 .fingerprint = keys[0]->fingerprint,
                                  .removable = count > 1 ? keys[count - 1]->fingerprint : 0};
     bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));

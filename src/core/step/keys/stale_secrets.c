@@ -11,50 +11,71 @@
 #include "shoal/data_key.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/replication/replication.h"
+#include "src/core/step/writes/commits.h"
 
-/* Number of leading base64 digits that encode only the key fingerprint, without ciphertext bits. */
-#define WHOLE_DIGITS (DATA_KEY_FINGERPRINT_BYTES * 8 / 6)
+/* The base64 digits that cover the fingerprint. */
+#define FINGERPRINT_DIGITS 12
 
-static bool is_sealed_with(struct bytes body, uint64_t fingerprint)
+struct data_keys {
+    const struct wire_ring_key *keys[CORE_KEYS_MAX]; /* The first is the current one. */
+    size_t count;
+    uint64_t digest;
+};
+
+static struct data_keys data_keys_of(const struct core *core)
 {
-    buf_auto_t digits = BUF_INIT;
-    uint8_t bytes[DATA_KEY_FINGERPRINT_BYTES];
-    store_be(bytes, fingerprint, sizeof(bytes));
-    base64_encode((struct bytes){bytes, sizeof(bytes)}, &digits);
-    const uint8_t *at = body.data, *end = body.data + body.size_bytes;
-    while (at < end && (at = memchr(at, DATA_KEY_SEALED_MARK, (size_t)(end - at))) != NULL) {
-        const bool starts_string = at > body.data && at[-1] == '"';
-        at++;
-        if (starts_string &&
-            (end - at < WHOLE_DIGITS || memcmp(at, digits.data, WHOLE_DIGITS) != 0))
-            return false;
-    }
-    return true;
+    struct data_keys ring = {.digest = ring_others_digest(&core->keys.durable)};
+    ring.count =
+        ring_of_purpose(&core->keys.durable, WIRE_KEY_PURPOSE_DATA, ring.keys, CORE_KEYS_MAX);
+    return ring;
+}
+
+static bool names_old_key(const struct data_keys *ring, const uint8_t *digits)
+{
+    char text[FINGERPRINT_DIGITS + 1] = "";
+    buf_auto_t decoded = BUF_INIT;
+    memcpy(text, digits, FINGERPRINT_DIGITS);
+    base64_decode(text, &decoded);
+    for (size_t i = 1; i < ring->count && decoded.size_bytes >= DATA_KEY_FINGERPRINT_BYTES; i++)
+        if (load_be(decoded.data, DATA_KEY_FINGERPRINT_BYTES) == ring->keys[i]->fingerprint)
+            return true;
+    return false;
+}
+
+/* It need not parse the body, because no other string starts with the mark and a fingerprint. */
+static bool needs_old_key(const struct data_keys *ring, struct bytes body)
+{
+    for (size_t i = 1; i + FINGERPRINT_DIGITS < body.size_bytes; i++)
+        if (body.data[i] == DATA_KEY_SEALED_MARK && body.data[i - 1] == '"' &&
+            names_old_key(ring, &body.data[i + 1]))
+            return true;
+    return false;
 }
 
 /* Remembers the result, so that each step does not read all the Secrets of earlier steps. */
-static bool is_resealed(const struct store_object *object, uint64_t fingerprint)
+static bool is_stale_secret(const struct data_keys *ring, const struct store_object *object)
 {
     static const char memo_key = 0;
     const uint64_t *known = memo_get(object->memo, &memo_key);
-    if (known != NULL && *known == fingerprint)
-        return true;
-    if (!is_sealed_with(object->body, fingerprint))
+    if (known != NULL && *known == ring->digest)
         return false;
+    if (needs_old_key(ring, object->body))
+        return true;
     if (known == NULL)
-        memo_put(object->memo, &memo_key, mem_dup(&fingerprint, sizeof(fingerprint)),
-                 sizeof(fingerprint), mem_free);
-    return true;
+        memo_put(object->memo, &memo_key, mem_dup(&ring->digest, sizeof(ring->digest)),
+                 sizeof(ring->digest), mem_free);
+    return false;
 }
 
 static bool each_stale_under(const struct core *core, const char *prefix,
                              core_stale_secret_visit *visit, void *context)
 {
-    const struct wire_ring_key *keys[CORE_KEYS_MAX];
-    if (ring_of_purpose(&core->keys.durable, WIRE_KEY_PURPOSE_DATA, keys, CORE_KEYS_MAX) == 0)
+    const struct data_keys ring = data_keys_of(core);
+    if (ring.count < 2)
         return false;
-    CORE_OBJECTS_FOREACH (object, core, prefix)
-        if (!is_resealed(object, keys[0]->fingerprint) && !visit(context, object))
+    CORE_OBJECTS_FOREACH (object, core, prefix, .is_raw = true)
+        if (is_stale_secret(&ring, object) && !visit(context, object))
             return false;
     return true;
 }
@@ -79,11 +100,45 @@ static bool hash_stale_secret(void *context, const struct store_object *object)
     return true;
 }
 
+/* A body is sealed before it is submitted. One that waits for the clock is not worth reading. */
+static bool may_store_stale_secret(const struct core *core, const struct data_keys *ring)
+{
+    for (size_t i = 0; i < core->commits->count; i++)
+        if (needs_old_key(ring, core->commits->items[i]->request.body))
+            return true;
+    return core->clock.unverified && core->deferred_count > 0;
+}
+
 uint64_t stale_secrets_digest(const struct core *core)
 {
-    uint64_t digest = ring_others_digest(&core->keys.durable);
+    const struct data_keys ring = data_keys_of(core);
+    uint64_t digest = ring.digest;
+    if (may_store_stale_secret(core, &ring))
+        return 0;
     core_each_stale_secret(core, hash_stale_secret, &digest);
     return digest | 1;
+}
+
+struct quarantine_check {
+    const struct core *core;
+    struct error *error;
+    int result;
+};
+
+static bool check_not_quarantined(void *context, const struct store_object *object)
+{
+    struct quarantine_check *check = context;
+    if (core_get(check->core, object->key) == NULL)
+        check->result = error_set(check->error, ERROR_CONFLICT,
+                                  "%s is quarantined; release or delete it first", object->key);
+    return check->result == 0;
+}
+
+int stale_secrets_check_quarantine(const struct core *core, struct error *error)
+{
+    struct quarantine_check check = {core, error, 0};
+    core_each_stale_secret(core, check_not_quarantined, &check);
+    return check.result;
 }
 
 void stale_secrets_send(struct core *core, uint64_t node, uint64_t digest)
@@ -91,4 +146,12 @@ void stale_secrets_send(struct core *core, uint64_t node, uint64_t digest)
     buf_auto_t payload = BUF_INIT;
     wire_put_stale_secrets(&payload, &(struct wire_stale_secrets){.digest = digest});
     send_to_node(core, node, bytes_of_buf(&payload));
+}
+
+void stale_secrets_take(struct core *core, uint64_t node, uint64_t digest)
+{
+    if (digest != 0)
+        digests_note_stale_secrets(core, node, digest);
+    else if ((digest = stale_secrets_digest(core)) != 0)
+        stale_secrets_send(core, node, digest);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/prng.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
@@ -256,7 +257,6 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
         ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_WAIT);
         key_cluster_run(cluster, SOON_MS);
         ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_RESEAL);
-        ck_assert_uint_eq(core_data_key_step(core).fingerprint, fingerprint);
         ck_assert_uint_eq(core_data_key_step(core).removable, fingerprint == 78 ? 77 : 0);
     }
     key_cluster_stop(cluster, 2);
@@ -283,6 +283,7 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
 }
 END_TEST
 
+#define SEALED_WITH_77 "!AAAAAAAAAE0"
 #define SEALED_WITH_78 "!AAAAAAAAAE4"
 
 static void put_secret(struct key_cluster *cluster, size_t peer, const char *key, const char *value,
@@ -298,7 +299,7 @@ static void put_secret(struct key_cluster *cluster, size_t peer, const char *key
 static bool removes_amid_writes(struct key_cluster *cluster, size_t peer, uint64_t timeout_ms)
 {
     for (uint64_t ms = 0; ms < timeout_ms; ms += 200, key_cluster_run(cluster, 200)) {
-        put_secret(cluster, peer, "secrets/default/busy", SEALED_WITH_78, 0);
+        put_secret(cluster, peer, "secrets/default/busy", "!forged", 20);
         if (remove_other(cluster, peer, 77) == ERROR_NONE)
             return true;
     }
@@ -313,16 +314,39 @@ START_TEST(test_a_data_key_outlasts_every_copy_that_it_encrypts)
     ck_assert_int_eq(install_other(cluster, 0, 77, false), ERROR_NONE);
     ck_assert_int_eq(install_other(cluster, 0, 78, true), ERROR_NONE);
     if (_i == 0)
-        put_secret(cluster, 0, key, "!old", 5000);
+        put_secret(cluster, 0, key, SEALED_WITH_77, 5000);
     key_cluster_run(cluster, SOON_MS);
     cluster->blocks_streams = true;
-    put_secret(cluster, (size_t)_i, key, _i == 0 ? SEALED_WITH_78 : "!old", 5000);
+    put_secret(cluster, (size_t)_i, key, _i == 0 ? SEALED_WITH_78 : SEALED_WITH_77, 5000);
     ck_assert(!removes_amid_writes(cluster, 0, 90000));
     cluster->blocks_streams = false;
     put_secret(cluster, (size_t)_i, key, SEALED_WITH_78, 5000);
     ck_assert(removes_amid_writes(cluster, 0, 10000));
     for (size_t i = 0; i < cluster->count; i++)
-        ck_assert_mem_eq(core_get(cluster->peers[i].core, key)->body.data, "{\"a\":\"!A", 8);
+        ck_assert_mem_eq(core_get(cluster->peers[i].core, key)->body.data,
+                         "{\"a\":\"" SEALED_WITH_78, 18);
+    key_cluster_free(cluster);
+}
+END_TEST
+
+/* The write is too large for a datagram, so it cannot reach its coordinator. */
+START_TEST(test_a_data_key_outlasts_an_undecided_write)
+{
+    struct key_cluster *cluster = key_cluster_new(3, 9);
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "{\"a\":\"" SEALED_WITH_77 "%05000d\"}", 0);
+    ck_assert_int_eq(install_other(cluster, 0, 77, false), ERROR_NONE);
+    ck_assert_int_eq(install_other(cluster, 0, 78, true), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    cluster->blocks_streams = true;
+    key_cluster_step(cluster, (size_t)_i,
+                     &(struct event){.kind = EVENT_REQUEST,
+                                     .request = {.id = INT64_MAX,
+                                                 .verb = CORE_APPLY,
+                                                 .commit = CORE_COMMIT_COORDINATED,
+                                                 .key = "secrets/default/large",
+                                                 .body = bytes_of_buf(&body)}});
+    ck_assert(!removes_amid_writes(cluster, 0, 2000));
     key_cluster_free(cluster);
 }
 END_TEST
@@ -593,6 +617,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
     tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
     tcase_add_loop_test(tcase, test_a_data_key_outlasts_every_copy_that_it_encrypts, 0, 2);
+    tcase_add_loop_test(tcase, test_a_data_key_outlasts_an_undecided_write, 0, 3);
     tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
     tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
     tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);
