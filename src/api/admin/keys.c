@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/object/harm.h"
 #include "shoal/authority_keys.h"
+#include "shoal/data_key.h"
 #include "src/api/admin/admin.h"
 
 /* ---- Reading */
@@ -92,9 +93,10 @@ static json_t *present_ring(struct api *api)
                                               "created", present_time(view.keys[i].created_wall_ms),
                                               "confirmed", view.confirmed[i], "missing",
                                               view.missing[i], "sealing", view.sealing[i]));
-    return json_pack("{s:s, s:o, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "authorities",
-                     present_authorities(api), "unreachable", view.unreachable, "settled",
-                     view.settled && core_other_keys_are_settled(core));
+    return json_pack("{s:s, s:o, s:o, s:o, s:b, s:b}", "kind", "KeyRing", "keys", keys,
+                     "authorities", present_authorities(api), "unreachable", view.unreachable,
+                     "settled", view.settled && core_other_keys_are_settled(core), "hasOldDataKey",
+                     core_data_key_step(core).removable != 0);
 }
 
 void keys_list(struct api_request *request)

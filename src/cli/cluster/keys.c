@@ -380,7 +380,8 @@ static int retire(struct rotation *rotation, const struct cli_arguments *argumen
         return -1;
     if (field_number(ring, "authorities.count", 0) < 2) {
         cli_print(rotation->cli, "The cluster has no old CA or signing key.");
-        const bool has_old_key = json_array_size(field_at(ring, "keys")) > 1;
+        const bool has_old_key =
+            json_array_size(field_at(ring, "keys")) > 1 || field_true(ring, "hasOldDataKey");
         return has_old_key && !is_dry_run ? remove_old_keys(rotation, ring, false) : 0;
     }
     await_overlap(rotation, ring, is_dry_run ? 0 : overlap_ms);

@@ -92,6 +92,19 @@ END_TEST
     .status = 409,                                                                                 \
     .body = "{\"kind\":\"Status\",\"code\":409,\"reason\":\"Conflict\",\"message\":\"m3\"}"
 
+START_TEST(a_data_key_that_is_kept_does_not_keep_the_other_keys)
+{
+    static const struct fake_exchange script[] = {
+        {LIST, OK}, {STEP("install"), OK}, {STEP("use"), OK},       {STEP("reseal"), KEPT},
+        {LIST, OK}, {STEP("remove"), OK},  {STEP("renew"), RENEWED}};
+    struct fake_run run = FAKE_RUN(script, "key", "rotate");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.out, "certificate authority was replaced");
+    EXPECT_HAS(run.err, "shoal key retire");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_rotation_is_not_complete_while_an_old_cluster_key_remains)
 {
     static const struct fake_exchange script[] = {
@@ -121,6 +134,20 @@ START_TEST(retiring_again_removes_the_keys_of_a_node_that_has_returned)
 }
 END_TEST
 
+START_TEST(retiring_again_reports_a_data_key_that_is_still_needed)
+{
+    static const struct fake_exchange script[] = {
+        {LIST, .status = 200, .body = "{\"keys\":[{}],\"hasOldDataKey\":true}"},
+        {STEP("reseal"), KEPT},
+        {LIST, .status = 200, .body = "{}"},
+        {LIST, OK}};
+    struct fake_run run = FAKE_RUN(script, "key", "retire");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "key of the Secrets is kept");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/keys");
@@ -130,8 +157,10 @@ int main(void)
     tcase_add_test(tcase, an_interrupted_rotation_says_how_to_finish);
     tcase_add_test(tcase, a_rotation_does_not_claim_that_old_tokens_are_invalid);
     tcase_add_loop_test(tcase, keys_that_may_be_needed_are_not_retired_unasked, 0, 2);
+    tcase_add_test(tcase, a_data_key_that_is_kept_does_not_keep_the_other_keys);
     tcase_add_test(tcase, a_rotation_is_not_complete_while_an_old_cluster_key_remains);
     tcase_add_test(tcase, retiring_again_removes_the_keys_of_a_node_that_has_returned);
+    tcase_add_test(tcase, retiring_again_reports_a_data_key_that_is_still_needed);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -394,7 +394,7 @@ struct data_key_step core_data_key_step(const struct core *core)
         if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
             step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
-            return (struct data_key_step){.action = DATA_KEY_WAIT};
+            return (struct data_key_step){DATA_KEY_WAIT, step.removable};
         else if (may_differ(core, &view))
             is_catching_up = true;
     }
