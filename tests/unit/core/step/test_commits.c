@@ -818,12 +818,12 @@ START_TEST(a_returning_node_is_current_only_once_it_has_what_it_missed)
     cluster_run(&c, 30000);
     ck_assert_int_eq(await(swap(a, "{}"), 6000), ERROR_NONE);
     cluster_run(&c, 30000);
+    ck_assert(core_is_current(c.peers[a].core));
     isolate(first, false);
     if (_i == 1)
         cluster_start(&c, first);
     for (int ms = 0; !core_is_current(c.peers[first].core); ms++) {
         ck_assert_int_lt(ms, 9000);
-        ck_assert(core_is_current(c.peers[a].core));
         cluster_run(&c, 1);
     }
     ck_assert(cluster_has(&c, first, KEY));

@@ -1,12 +1,15 @@
 /* Tests key ring changes in a running cluster (proto/keys.md). "Fails without" names the code that
  * a test depends on. */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "model/object/quarantine.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
+#include "shoal/quarantine.h"
 #include "src/core/step/keys/ring.h"
 #include "tests/unit/core/step/key_cluster.h"
 
@@ -351,6 +354,27 @@ START_TEST(test_a_data_key_outlasts_an_undecided_write)
 }
 END_TEST
 
+START_TEST(test_a_data_key_outlasts_a_quarantine)
+{
+    static const char key[] = "secrets/default/a";
+    struct key_cluster *cluster = key_cluster_new(2, 9);
+    buf_auto_t record = BUF_INIT, body = BUF_INIT;
+    ck_assert_int_eq(install_other(cluster, 0, 77, false), ERROR_NONE);
+    ck_assert_int_eq(install_other(cluster, 0, 78, true), ERROR_NONE);
+    put_secret(cluster, 0, key, SEALED_WITH_77, 1);
+    const struct wire_version version = core_get(cluster->peers[0].core, key)->version;
+    buf_printf(&record, CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, version.hlc,
+               version.node);
+    model_quarantine_write(key, &body);
+    const struct core_request write = {
+        .verb = CORE_APPLY, .key = buf_text(&record), .body = bytes_of_buf(&body)};
+    ck_assert_int_eq(key_cluster_request(cluster, 0, write), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(remove_other(cluster, 1, 77), ERROR_CONFLICT);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
 {
     struct key_cluster *cluster = key_cluster_new(9, 9);
@@ -618,6 +642,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
     tcase_add_loop_test(tcase, test_a_data_key_outlasts_every_copy_that_it_encrypts, 0, 2);
     tcase_add_loop_test(tcase, test_a_data_key_outlasts_an_undecided_write, 0, 3);
+    tcase_add_test(tcase, test_a_data_key_outlasts_a_quarantine);
     tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
     tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
     tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);
