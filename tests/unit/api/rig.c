@@ -629,12 +629,17 @@ void rig_taint(struct rig *rig, bool present)
     buf_fini(&encoded);
 }
 
+void rig_submit(struct rig *rig, const struct core_request *request)
+{
+    host_submit(rig, request, ignore_reply, NULL);
+    rig_turn(rig, 10);
+}
+
 void rig_store(struct rig *rig, const char *key, const char *body)
 {
     const struct core_request request = {
         .verb = CORE_APPLY, .key = key, .body = {(const uint8_t *)body, strlen(body)}};
-    host_submit(rig, &request, ignore_reply, NULL);
-    rig_turn(rig, 10);
+    rig_submit(rig, &request);
 }
 
 static void report_metric(void *context, const json_t *report)

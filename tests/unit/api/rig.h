@@ -143,6 +143,8 @@ void rig_taint(struct rig *rig, bool present);
 void rig_store(struct rig *rig, const char *key, const char *body);
 
 void rig_event(struct rig *rig, const struct event *event);
+/* Passes a request to the core, and ignores the reply. */
+void rig_submit(struct rig *rig, const struct core_request *request);
 /* Like `rig_event`, for a fake subsystem that the API is calling. */
 void rig_step(struct rig *rig, const struct event *event);
 

@@ -200,18 +200,31 @@ START_TEST(old_tokens_are_valid_until_their_key_is_retired)
 }
 END_TEST
 
+/* Gives the host and the core's ring the same new key. */
+static void install_data_key(void)
+{
+    struct wire_ring_key key;
+    rig.data_key++;
+    rig_turn(&rig, 10);
+    ck_assert(rig_key_secret(&rig, WIRE_KEY_PURPOSE_DATA, 0, &key));
+    key.created_wall_ms = rig.now.wall_ms;
+    const struct core_request request = {.verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
+    rig_submit(&rig, &request);
+}
+
 START_TEST(a_secret_keeps_the_version_of_its_last_change)
 {
     static const char key[] = "secrets/default/s", url[] = "/api/v1/namespaces/default/secrets/s";
     static const char body[] = "{\"metadata\":{\"name\":\"s\"},\"data\":{\"k\":\"AAAA\"}}";
     struct model_reseal change;
+    install_data_key();
     again("POST", "/api/v1/namespaces/default/secrets", body, 201);
     const struct store_object *stored = core_get(rig.core, key);
     ck_assert(stored != NULL);
     const uint64_t written_hlc = stored->version.hlc;
     for (int i = 0; i < 2; i++) {
         const uint64_t before_hlc = stored->version.hlc;
-        rig.data_key++;
+        install_data_key();
         again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
         again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
         again("PUT", url, body, 200); /* It changes nothing. */
@@ -232,6 +245,7 @@ END_TEST
 
 START_TEST(large_secrets_are_resealed_a_few_at_a_time)
 {
+    install_data_key();
     for (int i = 0; i < 6; i++) {
         buf_auto_t body = BUF_INIT;
         buf_printf(&body, "{\"metadata\":{\"name\":\"s%d\"},\"data\":{\"k\":\"%0900000d\"}}", i, 0);
@@ -239,7 +253,7 @@ START_TEST(large_secrets_are_resealed_a_few_at_a_time)
     }
     for (int rotation = 0; rotation < 2; rotation++) {
         int steps_count = 0;
-        rig.data_key++;
+        install_data_key();
         for (int i = 0; i < 5; i++) {
             again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
             steps_count += field_true(response.json, "progressed");
