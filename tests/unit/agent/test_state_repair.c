@@ -259,6 +259,7 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("repair");
+    fixture_parent = "/dev/shm"; /* The cases flush thousands of times. */
     list_records();
     tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "disk/disk.h"
 
+static const char *fixture_parent = "/tmp";
 static char fixture_directory[64];
 static struct error fixture_error;
 
@@ -24,7 +25,7 @@ static inline int fixture_remove_entry(const char *path, const struct stat *info
 
 static inline void fixture_setup(void)
 {
-    TEXT_FORMAT(fixture_directory, "/tmp/shoal-test-disk-XXXXXX");
+    TEXT_FORMAT(fixture_directory, "%s/shoal-test-disk-XXXXXX", fixture_parent);
     ck_assert_ptr_nonnull(mkdtemp(fixture_directory));
     fixture_error = ERROR_INIT;
 }
