@@ -13,6 +13,7 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
+#include "src/core/step/writes/writes.h"
 
 /* The base64 digits that cover the fingerprint. */
 #define FINGERPRINT_DIGITS 12
@@ -106,7 +107,7 @@ static bool may_store_stale_secret(const struct core *core, const struct data_ke
     for (size_t i = 0; i < core->commits->count; i++)
         if (needs_old_key(ring, core->commits->items[i]->request.body))
             return true;
-    return core->clock.unverified && core->deferred_count > 0;
+    return core->clock.unverified && deferred_deadline(core) != BOOT_MS_NEVER;
 }
 
 uint64_t stale_secrets_digest(const struct core *core)

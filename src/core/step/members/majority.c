@@ -3,7 +3,6 @@
 #include "base/minmax.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
 
@@ -22,9 +21,6 @@
 /* How long a new term waits for the voters to agree with this node on who is live. Nodes that
  * cannot reach each other may never agree. */
 #define DISAGREEMENT_MS 1000
-/* Under constant writes, digests may never match. By this time, a node that has returned has either
- * caught up or noticed that it is behind. */
-#define CATCH_UP_MS 10000
 
 void majority_init(struct majority *majority, uint64_t number)
 {
@@ -75,22 +71,6 @@ bool core_sees_majority(const struct core *core)
 {
     const struct majority *majority = &core->commits->majority;
     return majority->answered >= majority->proof && !majority_is_lost(core);
-}
-
-bool core_is_current(const struct core *core)
-{
-    const boot_ms_t absent_boot_ms = core->commits->majority.absent_boot_ms;
-    const struct register_quorum voters = voters_of(core);
-    uint32_t matched = register_quorum_bit(&voters, core->node);
-    if (!core_sees_majority(core) || !core->synced || core->transfer.is_behind)
-        return false;
-    for (size_t i = 0; i < voters.targets_count; i++) {
-        boot_ms_t equal_boot_ms, differs_boot_ms;
-        digests_seen(core, voters.targets[i], &equal_boot_ms, &differs_boot_ms);
-        matched |= (uint32_t)(equal_boot_ms > absent_boot_ms) << i;
-    }
-    return register_quorum_is_met(&voters, matched) ||
-           core->now.boot_ms >= absent_boot_ms + CATCH_UP_MS;
 }
 
 /* ---- Polls */

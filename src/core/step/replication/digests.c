@@ -3,12 +3,17 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
+#include "src/core/step/writes/commits.h"
 
 /* How long a node on a slow link may need to report that it lacks the state. There has to be a
  * limit, because digests may never match under constant writes. */
 #define UNREPORTED_MS 30000
+/* Under constant writes, digests may never match. By this time, a node that has returned has either
+ * caught up or noticed that it is behind. */
+#define CATCH_UP_MS 10000
 
 /* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
 struct digest_seen {
@@ -99,4 +104,21 @@ bool digests_should_spare(const struct core *core, uint64_t node, size_t size_by
     digests_seen(core, node, &equal_boot_ms, &differs_boot_ms);
     return equal_boot_ms < view.since_boot_ms &&
            core->now.boot_ms < view.since_boot_ms + UNREPORTED_MS;
+}
+
+bool core_is_current(const struct core *core)
+{
+    const boot_ms_t absent_boot_ms = core->commits->majority.absent_boot_ms;
+    struct register_quorum voters;
+    register_quorum_of(registers_roster(core->registers), false, &voters);
+    uint32_t matched = register_quorum_bit(&voters, core->node);
+    if (!core_sees_majority(core) || !core->synced || core->transfer.is_behind)
+        return false;
+    for (size_t i = 0; i < voters.targets_count; i++) {
+        boot_ms_t equal_boot_ms, differs_boot_ms;
+        digests_seen(core, voters.targets[i], &equal_boot_ms, &differs_boot_ms);
+        matched |= (uint32_t)(equal_boot_ms > absent_boot_ms) << i;
+    }
+    return register_quorum_is_met(&voters, matched) ||
+           core->now.boot_ms >= absent_boot_ms + CATCH_UP_MS;
 }
