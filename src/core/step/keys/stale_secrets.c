@@ -107,7 +107,7 @@ static bool may_store_stale_secret(const struct core *core, const struct data_ke
     for (size_t i = 0; i < core->commits->count; i++)
         if (needs_old_key(ring, core->commits->items[i]->request.body))
             return true;
-    return core->clock.unverified && deferred_deadline(core) != BOOT_MS_NEVER;
+    return deferred_await_clock(core);
 }
 
 uint64_t stale_secrets_digest(const struct core *core)
