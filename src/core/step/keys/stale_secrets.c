@@ -13,7 +13,6 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
-#include "src/core/step/writes/writes.h"
 
 /* The base64 digits that cover the fingerprint. */
 #define FINGERPRINT_DIGITS 12
@@ -101,13 +100,13 @@ static bool hash_stale_secret(void *context, const struct store_object *object)
     return true;
 }
 
-/* A body is sealed before it is submitted. One that waits for the clock is not worth reading. */
+/* A body is sealed before it is submitted. Until the clock is verified, all writes wait. */
 static bool may_store_stale_secret(const struct core *core, const struct data_keys *ring)
 {
     for (size_t i = 0; i < core->commits->count; i++)
         if (needs_old_key(ring, core->commits->items[i]->request.body))
             return true;
-    return deferred_await_clock(core);
+    return core->clock.unverified;
 }
 
 uint64_t stale_secrets_digest(const struct core *core)

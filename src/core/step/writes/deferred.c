@@ -64,11 +64,6 @@ bool deferred_charges_quota(const struct core *core, const char *namespace_name)
     return false;
 }
 
-bool deferred_await_clock(const struct core *core)
-{
-    return core->deferred_count > 0 && core->clock.unverified;
-}
-
 static void release(struct core *core, struct deferred_write *deferred_write)
 {
     struct core_request request = deferred_write->request;

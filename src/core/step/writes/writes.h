@@ -37,8 +37,6 @@ bool deferred_take(struct core *core, const struct core_request *request,
                    const struct store_object *current);
 /* Returns true if a deferred write in the namespace has `charges_quota`. */
 bool deferred_charges_quota(const struct core *core, const char *namespace_name);
-/* Returns true if writes wait until the clock is verified. */
-bool deferred_await_clock(const struct core *core);
 void deferred_settle(struct core *core);
 boot_ms_t deferred_deadline(const struct core *core);
 void deferred_fini(struct core *core);
