@@ -27,6 +27,10 @@ _only_path_served() {
     done
 }
 
+_dry_run_on_m5_says() {
+    [[ $(tenant_ingress red c.example / | k_as red m5 apply --server-side --dry-run=server -f -) == *"$1"* ]]
+}
+
 case_an_ingress_host_belongs_to_one_namespace() {
     given_cluster
     kubectl_start
@@ -36,13 +40,16 @@ case_an_ingress_host_belongs_to_one_namespace() {
     tenant_service old ClusterIP | machine_exec m1 shoal apply -f -
     await_replication
 
+    machines_part m5 m6 # kubectl runs on m6.
+    expect_soon 20 "a node that is cut off rejects a tenant's host" _dry_run_on_m5_says "cut off"
+    machines_join m5 m6
+    expect_soon 60 "it accepts the host after its return" _dry_run_on_m5_says serverside-applied
+
     # Each side of a partition accepts the host. Afterward the older Ingress has it everywhere.
-    machines_part m1 m2 m6 # kubectl runs on m6.
+    machines_part m1 m2
     tenant_ingress blue a.example /blue | machine_exec m1 shoal apply -f -
     tenant_ingress red a.example /red | machine_exec m5 shoal apply -f -
-    expect_soon 20 "the minority rejects a tenant's host" \
-        eval '[[ $(tenant_ingress red c.example / | k_as red m1 apply --server-side --dry-run=server -f -) == *"cut off"* ]]'
-    machines_join m1 m2 m6
+    machines_join m1 m2
     expect_soon 60 "only the older namespace is served" _only_path_served /blue /red
     expect_match "the status" "a.example belongs to the namespace blue" "$(machine_exec m3 shoal describe ingress site -n red)"
     expect_soon 10 "an Event" eval '[[ $(machine_exec m3 shoal get events -n red) == *HostTaken* ]]'
