@@ -22,6 +22,7 @@
 #include "runtime/shim.h"
 #include "src/node/runtime/common/fs.h"
 #include "tests/unit/node/runtime/remove_dir.h"
+#include "tests/unit/node/runtime/run_cgroup.h"
 
 #define BUSYBOX "/bin/busybox"
 
@@ -87,7 +88,7 @@ void rig_init(struct rig *rig)
     TEXT_FORMAT(rig->data_dir, "%s/data", rig->dir);
     TEXT_FORMAT(rig->run_dir, "%s/run", rig->dir);
     TEXT_FORMAT(rig->image_dir, "%s/image", rig->dir);
-    TEXT_FORMAT(rig->cgroup_parent, "shoal-test-%d/%d-%u", (int)runner_pid, (int)getpid(), number);
+    TEXT_FORMAT(rig->cgroup_parent, RUN_CGROUP "/%d-%u", (int)runner_pid, (int)getpid(), number);
     ck_assert_int_eq(fs_create_dirs(rig->image_dir, 0755), 0);
     make_image(rig);
     rig->layers[0] = rig->image_dir;
@@ -581,7 +582,7 @@ static unsigned sweep(bool kill_members)
     unsigned count = 0;
     for (size_t i = 0; i < ARRAY_LENGTH(hierarchies); i++) {
         char path[512];
-        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/shoal-test-%d", hierarchies[i], (int)runner_pid);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/%s/" RUN_CGROUP, hierarchies[i], (int)runner_pid);
         count += sweep_cgroup(path, kill_members);
     }
     return count;
@@ -594,7 +595,7 @@ static void sweep_all(void)
         uv_sleep(10);
     for (int tries = 0; tries < 100; tries++) {
         (void)sweep(false);
-        TEXT_FORMAT(path, "/sys/fs/cgroup/unified/shoal-test-%d", (int)runner_pid);
+        TEXT_FORMAT(path, "/sys/fs/cgroup/unified/" RUN_CGROUP, (int)runner_pid);
         if (access(path, F_OK) < 0)
             break;
         uv_sleep(10);
@@ -611,9 +612,11 @@ int rig_main(int argc, char **argv, Suite *(*suite)(void))
     runner_pid = getpid();
     signal(SIGPIPE, SIG_IGN); /* As in the agent, which may write to a shim that just died. */
     SRunner *runner = srunner_create(suite());
+    run_cgroup_set(true);
     srunner_run_all(runner, CK_ENV);
     int failed = srunner_ntests_failed(runner);
     srunner_free(runner);
     sweep_all();
+    run_cgroup_set(false);
     return failed == 0 ? 0 : 1;
 }

@@ -15,6 +15,7 @@
 #include "os/file.h"
 #include "src/node/runtime/cgroup/device_filter.h"
 #include "src/node/runtime/common/fs.h"
+#include "tests/unit/node/runtime/run_cgroup.h"
 
 static char group[256], below[300], cgroup_path[64];
 
@@ -22,10 +23,10 @@ static void set_up(void)
 {
     const char *mount_point =
         access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
-    TEXT_FORMAT(group, "%s/shoal-test-%d", mount_point, (int)getpid());
+    TEXT_FORMAT(group, "%s/" RUN_CGROUP, mount_point, (int)getpid());
     TEXT_FORMAT(below, "%s/below", group);
     TEXT_FORMAT(cgroup_path, "/tmp/shoal-test-%d", (int)getpid());
-    ck_assert_int_eq(mkdir(group, 0755), 0);
+    run_cgroup_set(true);
     ck_assert_int_eq(mkdir(below, 0755), 0);
     ck_assert_int_eq(mkdir(cgroup_path, 0755), 0);
 }
@@ -34,6 +35,7 @@ static void tear_down(void)
 {
     ck_assert_int_eq(rmdir(below), 0);
     ck_assert_int_eq(rmdir(group), 0);
+    run_cgroup_set(false);
     ck_assert_int_eq(rmdir(cgroup_path), 0);
 }
 

@@ -106,7 +106,7 @@ static const struct {
     {PLAIN, "test \"$(ls /proc | grep -c '^[0-9]*$')\" -le 4 && echo ok"},
     {PLAIN, "! grep -q ' - ext4 .* /home' /proc/self/mountinfo && test \"$(ls -a /proc/self/fd | "
             "wc -l)\" -le 6 && echo ok"},
-    {PLAIN, "grep -q ':/$' /proc/self/cgroup && ! grep -q shoal-test /proc/self/cgroup && echo ok"},
+    {PLAIN, "grep -q ':/$' /proc/self/cgroup && ! grep -q shoal /proc/self/cgroup && echo ok"},
     {PLAIN, "test \"$(readlink /proc/self/fd/0)\" = /dev/null && echo ok"},
     {PLAIN, "! env | grep -qi -e asan -e check && echo ok"},
 };
