@@ -312,7 +312,7 @@ static bool is_awaited(const struct reconcile_context *ctx, const struct control
         review->ordinal >= workload->admission->slots_count ||
         workload->admission->slots[review->ordinal].used_id > review->used_id)
         return false;
-    return slot_uses_template(workload, review->ordinal, review->template_hash) &&
+    return slot_uses_template(ctx->control, workload, review->ordinal, review->template_hash) &&
            !admission_find_fresh(ctx->control, ctx->view->store, workload, review->ordinal,
                                  review->template_hash, &record);
 }

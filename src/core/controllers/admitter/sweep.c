@@ -27,17 +27,18 @@ static bool contains(const struct buf *ids, uint64_t id)
                                           compare_u64_items) != NULL;
 }
 
-static bool is_wanted(const struct control_view *view, const struct control_workload *workload,
+static bool is_wanted(const struct reconcile_context *ctx, const struct control_workload *workload,
                       struct record_name name)
 {
     if (!admission_is_required(workload))
         return false;
     if (workload->controller->per_node)
-        return name.template_hash == workload->template_hash && member_of(view, name.slot) != NULL;
+        return name.template_hash == workload->template_hash &&
+               member_of(ctx->view, name.slot) != NULL;
     if (!workload_has_slot(workload, name.slot) ||
         !controller_wants(workload->controller, workload->spec, (uint32_t)name.slot))
         return false;
-    return slot_uses_template(workload, (uint32_t)name.slot, name.template_hash);
+    return slot_uses_template(ctx->control, workload, (uint32_t)name.slot, name.template_hash);
 }
 
 /* Deletes the unused records that are condemned, and returns the IDs of all unused ones. */
@@ -55,7 +56,7 @@ static struct buf delete_unused(const struct reconcile_context *ctx,
     for (const struct record_name *name = names;
          name->id != 0 && unused.size_bytes < UNUSED_MAX * sizeof(name->id); name++) {
         if (contains(&used, name->id) ||
-            (records_is_newest(name) && is_wanted(ctx->view, workload, *name)))
+            (records_is_newest(name) && is_wanted(ctx, workload, *name)))
             continue;
         buf_append(&unused, &name->id, sizeof(name->id));
         if (contains(&workload->admission->condemned, name->id))

@@ -19,6 +19,8 @@ const struct controller *controller_of(const char *key)
 
 static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
 {
+    if (slot->spared_template != 0)
+        return (struct slot_action){.base = slot->spared_template, .restores = true};
     if (slot->kept == NULL || slot->kept->template_hash == current)
         return (struct slot_action){.target = current};
     return (struct slot_action){.base = slot->kept->template_hash,

@@ -77,10 +77,14 @@ void slot_set_history(struct control_workload *workload, uint32_t ordinal,
     workload->slots[ordinal].history = (uint16_t)number;
 }
 
-bool slot_uses_template(const struct control_workload *workload, uint32_t ordinal,
-                        uint64_t template_hash)
+bool slot_uses_template(const struct control *control, const struct control_workload *workload,
+                        uint32_t ordinal, uint64_t template_hash)
 {
     const struct slot_history base = slot_history(workload, ordinal);
+    for (struct pending_pod *pod = pending_from(control, workload->uid, ordinal);
+         pod != NULL && pod->mirror.slot == ordinal; pod = pending_after(pod))
+        if (pod->mirror.template_hash == template_hash && pod->started_node == 0)
+            return true;
     return template_hash == workload->template_hash || template_hash == base.template_hash ||
            template_hash == base.next_hash;
 }

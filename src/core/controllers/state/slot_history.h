@@ -8,9 +8,10 @@
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history);
-/* Returns true if the template is the current one, or one that the slot keeps. */
-bool slot_uses_template(const struct control_workload *workload, uint32_t ordinal,
-                        uint64_t template_hash);
+/* Returns true if the template is the current one, or one that the slot or its Pending pod keeps.
+ */
+bool slot_uses_template(const struct control *control, const struct control_workload *workload,
+                        uint32_t ordinal, uint64_t template_hash);
 /* Takes the version of a stored assignment as its slot's base, unless the slot has a better one.
  * The slot may have been scaled away. */
 void history_note(struct control_workload *workload, const struct wire_assignment *assignment);

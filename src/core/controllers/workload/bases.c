@@ -392,6 +392,31 @@ static void show_pending(const struct reconcile_context *ctx,
     }
 }
 
+/* Returns true if a new template leaves the running pods alone. */
+static bool lacks_rollouts(const struct control_workload *workload)
+{
+    return workload->spec->strategy.on_delete || workload->controller->decide == NULL;
+}
+
+/* Sets `spared_template`. Only one old template is considered, because each needs parsing. */
+static void spare_pending(const struct reconcile_context *ctx,
+                          const struct control_workload *workload, struct slot_assignments *slots)
+{
+    uint64_t spared = 0;
+    for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
+         pod != NULL && pod->mirror.slot < workload->slots_count; pod = pending_after(pod)) {
+        struct slot_assignments *slot = &slots[pod->mirror.slot];
+        const uint64_t hash = pod->mirror.template_hash;
+        if (hash == workload->template_hash || pod->started_node != 0 || slot->kept != NULL ||
+            slot->given_up || (spared != 0 && hash != spared))
+            continue;
+        if (spared == 0 &&
+            (suits_a_node(ctx->view, workload->spec) || !may_multiply(ctx, workload, hash)))
+            return;
+        slot->spared_template = spared = hash;
+    }
+}
+
 /* ---- Entry points */
 
 void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -404,6 +429,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
     if (workload->controller->per_node)
         slots->has_pending =
             has_pending_of(ctx, workload, ctx->control->config.node, workload->template_hash);
+    else if (lacks_rollouts(workload))
+        spare_pending(ctx, workload, slots);
     if (!workload->controller->keeps_templates)
         return;
     const struct slot_history old = best_old_base(workload);

@@ -182,6 +182,35 @@ START_TEST(added_replicas_keep_their_base)
 }
 END_TEST
 
+static void apply_replica_set(const char *name, const char *cpu)
+{
+    char key[64], text[512];
+    TEXT_FORMAT(key, "replicasets.apps/default/%s", name);
+    TEXT_FORMAT(text,
+                "{apiVersion: apps/v1, kind: ReplicaSet, metadata: {name: %s}, spec: {selector: "
+                "{matchLabels: {a: %s}}, template: {metadata: {labels: {a: %s}}, spec: "
+                "{containers: [{name: c, image: i, resources: {requests: {cpu: %s}}}]}}}}",
+                name, name, name, cpu);
+    apply(key, text);
+    run_webhook(5000, false);
+}
+
+/* In the second run, the pod's record has to outlast several sweeps. */
+START_TEST(a_pending_pod_outlasts_a_template_that_fits_nowhere)
+{
+    if (_i == 1)
+        apply_webhook();
+    apply_replica_set("first", "600m");
+    apply_replica_set("second", "600m");
+    apply_replica_set("second", "64");
+    run_webhook(100000, false);
+    ck_assert_uint_eq(c.peers[0].pods_started, 1);
+    cluster_write(&c, 0, CORE_DELETE, "replicasets.apps/default/first", "", CORE_ACK_LOCAL, 0);
+    run_webhook(20000, false);
+    ck_assert_uint_eq(c.peers[0].pods_started, 2);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/admission");
@@ -193,6 +222,7 @@ int main(void)
     tcase_add_test(tcase, the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone);
     tcase_add_test(tcase, a_replica_added_during_a_rollout_waits_for_the_webhook);
     tcase_add_loop_test(tcase, added_replicas_keep_their_base, 0, 2);
+    tcase_add_loop_test(tcase, a_pending_pod_outlasts_a_template_that_fits_nowhere, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);
