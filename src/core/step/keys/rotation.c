@@ -379,11 +379,12 @@ struct data_key_step core_data_key_step(const struct core *core)
     const size_t count =
         ring_of_purpose(&core->keys.durable, WIRE_KEY_PURPOSE_DATA, keys, CORE_KEYS_MAX);
     struct member_view self;
-    if (count == 0 || ring_live(&core->keys.ring, live) == 0 ||
-        keys[0]->created_wall_ms <= live[0]->created_wall_ms)
-        return (struct data_key_step){.action = DATA_KEY_INSTALL};
     struct data_key_step step = {.action = DATA_KEY_RESEAL,
                                  .removable = count > 1 ? keys[count - 1]->fingerprint : 0};
+    /* A full ring has to lose its oldest key first. */
+    if (count == 0 || ring_live(&core->keys.ring, live) == 0 ||
+        (count < CORE_KEYS_MAX && keys[0]->created_wall_ms <= live[0]->created_wall_ms))
+        return (struct data_key_step){DATA_KEY_INSTALL, step.removable};
     bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));
     for (size_t i = 0; i < member_count(core->members); i++) {

@@ -286,6 +286,25 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
 }
 END_TEST
 
+/* Each rotation that has to keep the old data key adds one. */
+START_TEST(test_a_full_ring_makes_room_for_a_new_data_key)
+{
+    struct key_cluster *cluster = key_cluster_new(1, 9);
+    const struct core *core = cluster->peers[0].core;
+    for (uint64_t i = 0; i < CORE_KEYS_MAX; i++) {
+        ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL);
+        ck_assert_int_eq(install_other(cluster, 0, 77 + i, true), ERROR_NONE);
+        key_cluster_run(cluster, SOON_MS);
+    }
+    ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_RESEAL);
+    ck_assert_int_eq(remove_other(cluster, 0, core_data_key_step(core).removable), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL);
+    ck_assert_int_eq(install_other(cluster, 0, 99, true), ERROR_NONE);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 #define SEALED_WITH_77 "!AAAAAAAAAE0"
 #define SEALED_WITH_78 "!AAAAAAAAAE4"
 
@@ -638,6 +657,7 @@ int main(void)
     tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
     tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
     tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
+    tcase_add_test(tcase, test_a_full_ring_makes_room_for_a_new_data_key);
     tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
     tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
     tcase_add_loop_test(tcase, test_a_data_key_outlasts_every_copy_that_it_encrypts, 0, 2);
