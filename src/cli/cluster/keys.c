@@ -36,8 +36,9 @@ struct rotation {
     struct client *client;
     uint64_t timeout_ms, until_ms;
     struct error *error;
-    bool is_unfinished; /* A new key is installed, and steps remain. */
-    bool has_overlap;   /* The old CA and signing key are valid beside new ones. */
+    bool is_unfinished;    /* A new key is installed, and steps remain. */
+    bool has_overlap;      /* The old CA and signing key are valid beside new ones. */
+    bool has_old_data_key; /* According to the last response to `repeat_step`. */
 };
 
 static bool wait_to_retry(struct rotation *rotation)
@@ -147,6 +148,7 @@ static int repeat_step(struct rotation *rotation, const char *action, const char
         json_auto_t *response = NULL;
         if (retry_step(rotation, action, 0, false, &response) < 0)
             return -1;
+        rotation->has_old_data_key = field_true(response, "hasOldDataKey");
         if (!field_true(response, "renewed"))
             return 0;
         if (field_true(response, "progressed"))
@@ -157,19 +159,25 @@ static int repeat_step(struct rotation *rotation, const char *action, const char
     }
 }
 
+#define DATA_KEY_KEPT     "the old key of the Secrets is kept until `shoal key retire` succeeds: "
+#define DATA_KEY_DEFERRED DATA_KEY_KEPT "a node is unreachable; start it or remove it"
+
 /* Removes the old data keys and cluster keys. Fails with ERROR_CONFLICT if one has to be kept. A
  * data key that is still needed must not keep a cluster key valid, which may have been stolen. */
 static int remove_replaced_keys(struct rotation *rotation, int64_t forced)
 {
-    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") == 0)
-        return remove_others(rotation, forced);
+    const int resealed = repeat_step(rotation, "reseal", "re-encrypting the Secrets");
     const struct error cause = *rotation->error;
     rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
     if (remove_others(rotation, forced) < 0)
         return -1;
-    return error_set(rotation->error, ERROR_CONFLICT,
-                     "the old key of the Secrets is kept until `shoal key retire` succeeds: %s",
-                     cause.message);
+    if (resealed < 0)
+        return error_set(rotation->error, ERROR_CONFLICT, DATA_KEY_KEPT "%s", cause.message);
+    if (rotation->has_old_data_key && forced == 0)
+        return error_set(rotation->error, ERROR_CONFLICT, DATA_KEY_DEFERRED);
+    if (rotation->has_old_data_key) /* A revocation is meant for nodes that are offline. */
+        cli_print(rotation->cli, DATA_KEY_DEFERRED);
+    return 0;
 }
 
 /* Replaces the CA and the signing key: at once if a banned node has them, and otherwise with an

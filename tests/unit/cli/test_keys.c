@@ -136,9 +136,12 @@ END_TEST
 
 START_TEST(retiring_again_reports_a_data_key_that_is_still_needed)
 {
-    static const struct fake_exchange script[] = {
-        {LIST, .status = 200, .body = "{\"keys\":[{}],\"hasOldDataKey\":true}"},
+    static const struct fake_exchange refused_or_deferred[] = {
         {STEP("reseal"), KEPT},
+        {STEP("reseal"), .status = 200, .body = "{\"hasOldDataKey\":true}"}};
+    const struct fake_exchange script[] = {
+        {LIST, .status = 200, .body = "{\"keys\":[{}],\"hasOldDataKey\":true}"},
+        refused_or_deferred[_i],
         {LIST, .status = 200, .body = "{}"},
         {LIST, OK}};
     struct fake_run run = FAKE_RUN(script, "key", "retire");
@@ -160,7 +163,7 @@ int main(void)
     tcase_add_test(tcase, a_data_key_that_is_kept_does_not_keep_the_other_keys);
     tcase_add_test(tcase, a_rotation_is_not_complete_while_an_old_cluster_key_remains);
     tcase_add_test(tcase, retiring_again_removes_the_keys_of_a_node_that_has_returned);
-    tcase_add_test(tcase, retiring_again_reports_a_data_key_that_is_still_needed);
+    tcase_add_loop_test(tcase, retiring_again_reports_a_data_key_that_is_still_needed, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
