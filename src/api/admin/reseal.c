@@ -29,13 +29,13 @@ struct stale {
     size_t count, size_bytes;
 };
 
-/* Returns false if the object can no longer be decrypted. */
+/* A value that cannot be decrypted stays as it is, and must not cost the others their key. */
 static bool reseal_object(const struct api *api, const struct store_object *object,
                           struct buf *sealed)
 {
     struct error error = ERROR_INIT;
     json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
-    bool opened = vault_open(&api->host, object->key, json, &error) == 0;
+    (void)vault_open(&api->host, object->key, json, &error);
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct model_reseal change = {object->version.hlc, object->version.node};
     /* A Secret that has no room for the mark must not block the rotation. */
@@ -43,7 +43,7 @@ static bool reseal_object(const struct api *api, const struct store_object *obje
         (kind != NULL && kind->writable &&
          object->body.size_bytes + MODEL_RESEAL_BYTES_MAX <= WIRE_OBJECT_BODY_BYTES_MAX))
         model_reseal_mark(json, change);
-    MEM_AUTO char *text = opened ? json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    MEM_AUTO char *text = json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS);
     return text != NULL &&
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }

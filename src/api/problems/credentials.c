@@ -8,6 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "shoal/authority_keys.h"
+#include "shoal/data_key.h"
 #include "src/api/admin/admin.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/oidc.h"
@@ -131,6 +132,8 @@ void diagnose_rotation(struct problem_scan *scan)
                      "the old CA and token signing key are still accepted");
     } else if (keys.count > 1) {
         add_rotation(scan, keys.newest_wall_ms, "an old cluster key is still accepted");
+    } else if (core_data_key_step(scan->api->host.core).removable != 0) {
+        add_rotation(scan, keys.newest_wall_ms, "an old key may still encrypt Secrets");
     }
     explicit_bzero(&authorities, sizeof(authorities));
 }

@@ -263,6 +263,32 @@ START_TEST(large_secrets_are_resealed_a_few_at_a_time)
 }
 END_TEST
 
+START_TEST(a_value_that_cannot_be_decrypted_does_not_take_the_others_with_it)
+{
+    install_data_key();
+    again("POST", "/api/v1/namespaces/default/secrets",
+          "{\"data\":{\"k\":\"AAAA\"},\"metadata\":{\"name\":\"s\",\"annotations\":"
+          "{\"kubectl.kubernetes.io/last-applied-configuration\":\"!x\"}}}",
+          201);
+    install_data_key();
+    for (int i = 0; i < 3; i++)
+        again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
+    ck_assert(json_is_false(json_object_get(response.json, "hasOldDataKey")));
+    rig.data_key_first = rig.data_key;
+    again("GET", "/api/v1/namespaces/default/secrets/s", NULL, 200);
+    ck_assert_str_eq(at(&response, "data.k"), "AAAA");
+}
+END_TEST
+
+START_TEST(an_old_data_key_is_a_problem)
+{
+    install_data_key();
+    install_data_key();
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "an old key may still encrypt Secrets"));
+}
+END_TEST
+
 START_TEST(an_old_cluster_key_is_a_problem)
 {
     char body[64];
@@ -460,6 +486,8 @@ int main(void)
     tcase_add_test(tcase, a_token_is_reused_until_its_claims_or_its_key_change);
     tcase_add_test(tcase, the_clients_of_the_old_keys_are_listed);
     tcase_add_test(tcase, a_watch_reports_new_authorities);
+    tcase_add_test(tcase, a_value_that_cannot_be_decrypted_does_not_take_the_others_with_it);
+    tcase_add_test(tcase, an_old_data_key_is_a_problem);
     tcase_add_test(tcase, an_old_cluster_key_is_a_problem);
     tcase_add_test(tcase, the_settings_of_a_namespace_cause_no_warning);
     tcase_add_test(tcase, large_secrets_are_resealed_a_few_at_a_time);
