@@ -9,7 +9,7 @@ static inline const uint8_t *find_last(struct bytes bytes, uint8_t byte)
 {
     for (size_t i = bytes.size_bytes; i > 0; i--)
         if (bytes.data[i - 1] == byte)
-            return &bytes.data[i - 1];
+            return bytes.data + i - 1;
     return NULL;
 }
 

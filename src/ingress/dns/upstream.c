@@ -157,7 +157,7 @@ static void try_next(struct question *question)
     while (question->latest == NULL && now_ms < question->deadline_ms &&
            question->sent_count < rounds * config->servers_count) {
         size_t server = (question->first + question->sent_count++) % config->servers_count;
-        if (!send_query(&question->attempts[server]))
+        if (!send_query(question->attempts + server))
             continue;
         bool is_skipped =
             upstream->servers[server].is_silent && question->sent_count < config->servers_count;

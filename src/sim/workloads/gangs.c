@@ -66,7 +66,7 @@ static void create_filler(struct sim *sim, uint32_t grace_s)
     TEXT_FORMAT(text,
                 "{apiVersion: apps/v1, kind: Deployment, metadata: {name: filler}, spec: {"
                 "replicas: %u, selector: {matchLabels: {app: filler}}, template: {metadata: {"
-                "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %u, containers: "
+                "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %d, containers: "
                 "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
                 2 * sim->options.nodes + 1, grace_s, (unsigned)POD_CPU_MILLI);
     write_somewhere(sim, FILLER_KEY, text);

@@ -65,7 +65,7 @@ void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume,
         TEXT_FORMAT(settings,
                     "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
                     "\"shoal.dev/replication-interval\":\"20s\","
-                    "\"shoal.dev/failover-outage-delay\":\"%us\"",
+                    "\"shoal.dev/failover-outage-delay\":\"%ds\"",
                     replicas, automatic ? "automatic" : "manual", REPLICAS_OUTAGE_DELAY_MS / 1000);
     TEXT_FORMAT(text,
                 "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"

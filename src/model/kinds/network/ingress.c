@@ -23,7 +23,7 @@ static bool is_path_text(const char *text)
     size_t length = 0;
     while ((unsigned char)text[length] > ' ' && text[length] != 0x7f)
         length++;
-    return text[length] == '\0' && length <= MODEL_INGRESS_PATH_BYTES_MAX;
+    return length <= MODEL_INGRESS_PATH_BYTES_MAX && text[length] == '\0';
 }
 
 static bool is_flag(const char *text)
