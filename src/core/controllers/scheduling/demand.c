@@ -104,6 +104,7 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
         add_vacancy(ctx, workload, &slots[i], action,
                     (struct vacancy){.ordinal = i, .template_hash = action->target}, &list);
         workload->slots[i].was_assigned |= slots[i].count > 0;
+        workload->slots[i].is_empty_since_edit &= slots[i].count == 0;
         /* A Job resumes like a new one, because a node that joins meanwhile cannot know better. */
         workload->slots[i].was_assigned &= !workload->spec->run.suspended;
     }

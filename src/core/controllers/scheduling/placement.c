@@ -68,8 +68,12 @@ static boot_ms_t handover_time(const struct control_view *view,
         return boot_ms;
     if (vacancy->previous_node != 0)
         return boot_ms + stretched_ms(view, REPLACEMENT_SPAN_MS + FIRST_PLACEMENT_WAIT_MS);
+    /* A node that joined while the slot was empty takes its pod for the first, and waits. The
+     * others must not overtake it when an edit lets the slot be filled. */
     const bool is_offered =
-        is_first_pod(workload, vacancy) &&
+        vacancy->template_hash == workload->template_hash &&
+        (is_first_pod(workload, vacancy) ||
+         workload->slots[vacancy->ordinal].is_empty_since_edit) &&
         view->now.wall_ms < workload->written_wall_ms + stretched_ms(view, OFFER_SPAN_MS);
     return boot_ms + (is_offered ? stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }

@@ -17,9 +17,10 @@
 /* Per-slot state. Kept at 4 bytes, because there may be 100,000 slots. */
 struct control_slot {
     uint16_t history; /* The slot's base; see `slot_history`. */
-    bool was_assigned;
-    bool history_persisted : 1; /* The history entry is persisted. */
-    bool given_up : 1;          /* A scale-down removed this slot, and kept a higher one. */
+    bool was_assigned : 1;
+    bool is_empty_since_edit : 1; /* It has had no pod since the template changed. */
+    bool history_persisted : 1;   /* The history entry is persisted. */
+    bool given_up : 1;            /* A scale-down removed this slot, and kept a higher one. */
 };
 
 /* A slot's base: the last template that served there, or else the first that it ran. */

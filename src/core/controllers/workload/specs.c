@@ -170,6 +170,9 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
         return;
     workload->spec = MEM_NEW(struct model_workload);
     *workload->spec = spec;
+    for (uint32_t i = 0; workload->template_hash != spec.template_hash && i < workload->slots_count;
+         i++)
+        workload->slots[i].is_empty_since_edit = true;
     workload->template_hash = spec.template_hash;
     workload->terminating = spec.terminating;
     (void)admission_refresh(ctx, workload, body);
