@@ -191,6 +191,7 @@ static json_t *field_schema(struct openapi_types *types, const struct protobuf_f
 {
     json_t *value = value_of(types, wire, field), *json = value;
     buf_auto_t text = BUF_INIT;
+    /* cppcheck-suppress nullPointer ; they are never both NULL */
     if (wire != NULL ? wire->form == PROTOBUF_LIST : field->shape == MODEL_SHAPE_LIST)
         json = json_pack("{s:s, s:o}", "type", "array", "items", value);
     else if (wire != NULL ? wire->form == PROTOBUF_MAP : field->shape == MODEL_SHAPE_MAP)

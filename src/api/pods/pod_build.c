@@ -251,6 +251,7 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
     const struct model_kind_info *kind =
         parts->live != NULL ? model_kind_info(parts->workload->kind) : NULL;
     const bool is_of_workload =
+        /* cppcheck-suppress nullPointerRedundantCheck ; a pod is live or has an object */
         kind != NULL ? !kind->standalone : model_pod_is_mirror(object->body);
     /* A standalone Pod may also stop in order to move. */
     if (is_of_workload || object == NULL || parts->is_deleted ||

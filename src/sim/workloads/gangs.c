@@ -66,7 +66,7 @@ static void create_filler(struct sim *sim, uint32_t grace_s)
     TEXT_FORMAT(text,
                 "{apiVersion: apps/v1, kind: Deployment, metadata: {name: filler}, spec: {"
                 "replicas: %u, selector: {matchLabels: {app: filler}}, template: {metadata: {"
-                "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %d, containers: "
+                "labels: {app: filler}}, spec: {terminationGracePeriodSeconds: %u, containers: "
                 "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
                 2 * sim->options.nodes + 1, grace_s, (unsigned)POD_CPU_MILLI);
     write_somewhere(sim, FILLER_KEY, text);
@@ -85,7 +85,7 @@ static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *
                 "{apiVersion: batch/v1, kind: Job, metadata: {name: g%u, annotations: {"
                 "shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
                 "completionMode: Indexed, backoffLimit: %u, template: {spec: {restartPolicy: "
-                "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %u, containers: "
+                "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %d, containers: "
                 "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
                 number, size, size, retries, priority_class, RANK_GRACE_S, (unsigned)POD_CPU_MILLI);
     sim_trace(sim, "user creates %s with %u ranks and priority '%s'", gang->key, size,

@@ -112,7 +112,7 @@ static void update_awaited(const struct reconcile_context *ctx, struct control_w
 {
     MEM_AUTO struct unreachable_pod *pods = NULL;
     size_t count = 0, capacity = 0;
-    for (int is_stale = 0; is_stale <= profiles_may_await(workload); is_stale++)
+    for (int is_stale = 0; is_stale < (profiles_may_await(workload) ? 2 : 1); is_stale++)
         STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
                               .is_stale = is_stale)
             if (is_stale || assignment->awaited) {

@@ -85,5 +85,6 @@ json_t *control_pod_state(const struct control *control, const struct control_vi
                           void *context)
 {
     pod_record_auto_t record = pod_record_resolve(control, view, uid, live);
+    /* cppcheck-suppress returnDanglingLifetime ; the result is a new JSON value */
     return render(context, &record.state, record.node_name);
 }

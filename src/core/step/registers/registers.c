@@ -451,7 +451,8 @@ void strong_request(struct core *core, const struct core_request *request)
         [CORE_LEASE_REPLACE] = REGISTER_REPLACE, [CORE_REGISTER_DELETE] = REGISTER_DELETE,
     };
     const struct core_register_request *strong = request->strong;
-    ASSERT(strong != NULL && request->id < OWN_LEASE);
+    ASSERT(request->strong != NULL);
+    ASSERT(request->id < OWN_LEASE);
     if (strong->verb == CORE_ROSTER_RESET) {
         reset_voters(core, request);
         return;
