@@ -186,6 +186,14 @@ bool balance_may_move(const struct control_workload *workload)
            !workload->controller->per_node && !admission_is_required(workload);
 }
 
+bool balance_is_as_preferred(const struct control_view *view, const struct model_workload *spec,
+                             const struct place_candidate *here,
+                             const struct place_candidate *there)
+{
+    return there->points >= here->points &&
+           !place_avoided(spec, member_of(view, there->node)->record);
+}
+
 static bool is_same_zone(const struct control_member *a, const struct control_member *b)
 {
     const struct bytes zone = a->record->zone, other = b->record->zone;
@@ -221,7 +229,8 @@ static bool is_good_target(const struct reconcile_context *ctx, struct control_w
     bool same_zone = other != NULL && self != NULL && is_same_zone(self, other);
     /* Devices stay packed, unless the move separates two replicas. */
     const uint32_t gain_min = place_requests_devices(&workload->spec->requests) ? 2 : 1;
-    return there != NULL && here != NULL && there->points >= here->points &&
+    return there != NULL && here != NULL &&
+           balance_is_as_preferred(ctx->view, workload->spec, here, there) &&
            there->replicas + gain_min <= here->replicas && !would_be_refilled(&whole, here) &&
            (same_zone || there->zone_replicas < here->zone_replicas);
 }

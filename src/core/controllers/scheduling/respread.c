@@ -4,7 +4,6 @@
  * lowers the sum of the squared replica counts, so the moves come to an end. */
 #include "base/backoff.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -42,9 +41,8 @@ static uint64_t find_target(const struct reconcile_context *ctx, struct control_
         here = all.nodes[i].node == ctx->control->config.node ? &all.nodes[i] : here;
     for (size_t i = 0; here != NULL && target == 0 && i < allowed.count; i++) {
         const struct place_candidate *there = &allowed.nodes[i];
-        const struct control_member *member = member_of(ctx->view, there->node);
-        if (there->replicas + 2 <= here->replicas && there->points >= here->points &&
-            !place_avoided(workload->spec, member->record))
+        if (there->replicas + 2 <= here->replicas &&
+            balance_is_as_preferred(ctx->view, workload->spec, here, there))
             target = there->node;
     }
     return target;
