@@ -83,16 +83,27 @@ static bool uses_surge(const struct slot_assignments *slot, const struct slot_ac
     return count_old_pods(slot, action->target) > 0 && slot->running > 1;
 }
 
+static bool has_both_pods(const struct slot_assignments *slot, const struct slot_action *action)
+{
+    return action->base != 0 && slot_count_pods(slot, action->base) > 0 &&
+           slot_count_pods(slot, action->target) > 0;
+}
+
+/* Slots that have both pods keep their surge first, because any other would add a pod. */
 static void limit_surge(const struct workload_view *workload, uint32_t surge,
                         struct slot_action *actions)
 {
-    uint32_t used = 0, kept = 0;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
+    uint32_t used = 0, kept = 0, doubled = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
         used += uses_surge(&workload->slots[i], &actions[i]);
+        kept += has_both_pods(&workload->slots[i], &actions[i]);
+    }
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         struct slot_action *action = &actions[i];
-        if (uses_surge(slot, action))
+        if (has_both_pods(slot, action))
+            action->surges = doubled++ < surge;
+        else if (uses_surge(slot, action))
             action->surges =
                 action->base != 0 && slot_count_pods(slot, action->target) > 0 && kept++ < surge;
         else if (action->base != 0 || count_old_pods(slot, action->target) > 0)
