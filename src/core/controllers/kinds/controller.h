@@ -62,7 +62,7 @@ struct slot_assignments {
     /* As in `struct slot_history`, or 0. Only a reconciliation sets them (workload/bases.c). */
     uint64_t base_template, next_template;
     uint64_t undone_template; /* Of a Pending pod that an undo has left, and that may start. */
-    uint64_t spared_template; /* Of a Pending pod whose replacement could run on no node. */
+    uint64_t spared_template; /* Of an old Pending pod that no rollout will replace. */
     bool base_has_served;
     bool has_pending;  /* A pod of the current template waits for a node. */
     bool lacks_repair; /* Its pod of the base does not serve, but a new one could run on no node. */

@@ -116,11 +116,13 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
         const struct vacancy *vacancy = &list.items[i];
         const struct instant now = ctx->view->now;
         /* A later edit may be the repair, so it does not wait. */
-        if (vacancy->is_base && vacancy_is_due(vacancy) &&
+        const bool is_lost =
+            vacancy->is_base && vacancy_is_due(vacancy) &&
             workload->written_wall_ms + (now.boot_ms - vacancy->since_boot_ms) < now.wall_ms &&
             slots[vacancy->ordinal].base_has_served &&
             slots[vacancy->ordinal].base_template == vacancy->template_hash &&
-            workload->slots[vacancy->ordinal].was_assigned)
+            workload->slots[vacancy->ordinal].was_assigned;
+        if (is_lost || (slots[vacancy->ordinal].spared_template != 0 && vacancy_is_due(vacancy)))
             workload->base_lost_boot_ms =
                 max_u64(workload->base_lost_boot_ms, vacancy->since_boot_ms);
     }

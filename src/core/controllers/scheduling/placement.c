@@ -292,14 +292,29 @@ static bool awaits_repelled(const struct reconcile_context *ctx, struct control_
     return false;
 }
 
+/* Returns true while a Pending pod that has outlasted an edit is about to be placed. Newer pods
+ * could repel it. */
+static bool awaits_spared(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct slot_assignments *slots)
+{
+    boot_ms_t boot_ms = 0;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++)
+        if (slots[workload->vacancies[i].ordinal].spared_template != 0)
+            boot_ms = max_u64(boot_ms, workload->vacancies[i].placed_boot_ms);
+    return boot_ms != 0 &&
+           !workload_has_reached(ctx, workload,
+                                 boot_ms + stretched_ms(ctx->view, 2 * RESTORE_DELAY_MS));
+}
+
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {
     if (ctx->view->leaving || awaits_rivals(ctx, workload) || awaits_repelled(ctx, workload))
         return;
+    const bool only_bases = awaits_spared(ctx, workload, slots);
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];
-        vacancy->is_proposed_here = vacancy->since_boot_ms != BOOT_MS_NEVER &&
+        vacancy->is_proposed_here = !only_bases && vacancy->since_boot_ms != BOOT_MS_NEVER &&
                                     is_proposer(ctx, workload, &slots[vacancy->ordinal], vacancy);
     }
     offers_send(ctx, workload, candidates);
@@ -312,7 +327,7 @@ void placement_run(const struct reconcile_context *ctx, struct control_workload 
         const uint32_t i = (first + n) % workload->vacancies_count;
         const struct vacancy *vacancy = &workload->vacancies[i];
         if (!vacancy_is_due(vacancy) || vacancy->is_proposed_here ||
-            vacancy->room_boot_ms == BOOT_MS_NEVER)
+            vacancy->room_boot_ms == BOOT_MS_NEVER || (only_bases && !vacancy->is_base))
             continue;
         if (workload_must_pause(ctx, workload, run_bytes)) {
             workload->next_healed = (uint16_t)i;

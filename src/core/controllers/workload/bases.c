@@ -21,6 +21,8 @@
 #define FAILING_AGE_MS 30000
 /* How long the new pods of a proportional scale-up have to become Ready. */
 #define PROPORTIONAL_MS 8000
+/* How many old templates keep their Pending pods. Each is parsed in every reconciliation. */
+#define SPARED_TEMPLATES_MAX 4
 
 /* ---- What a slot's own pods show */
 
@@ -398,22 +400,29 @@ static bool lacks_rollouts(const struct control_workload *workload)
     return workload->spec->strategy.on_delete || workload->controller->decide == NULL;
 }
 
-/* Sets `spared_template`. Only one old template is considered, because each needs parsing. */
+/* Sets `spared_template`. As in Kubernetes, such a workload leaves its Pending pods alone too. */
 static void spare_pending(const struct reconcile_context *ctx,
                           const struct control_workload *workload, struct slot_assignments *slots)
 {
-    uint64_t spared = 0;
+    uint64_t hashes[SPARED_TEMPLATES_MAX];
+    bool may_start[SPARED_TEMPLATES_MAX];
+    size_t count = 0;
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
          pod != NULL && pod->mirror.slot < workload->slots_count; pod = pending_after(pod)) {
         struct slot_assignments *slot = &slots[pod->mirror.slot];
         const uint64_t hash = pod->mirror.template_hash;
+        size_t at = 0;
         if (hash == workload->template_hash || pod->started_node != 0 || slot->kept != NULL ||
-            slot->given_up || (spared != 0 && hash != spared))
+            slot->given_up)
             continue;
-        if (spared == 0 &&
-            (suits_a_node(ctx->view, workload->spec) || !may_multiply(ctx, workload, hash)))
-            return;
-        slot->spared_template = spared = hash;
+        while (at < count && hashes[at] != hash)
+            at++;
+        if (at == count && count < SPARED_TEMPLATES_MAX) {
+            hashes[count] = hash;
+            may_start[count++] = may_multiply(ctx, workload, hash);
+        }
+        if (at < count && may_start[at])
+            slot->spared_template = hash;
     }
 }
 
