@@ -95,8 +95,8 @@ static json_t *mark_json(const struct model_mirror *mirror)
         put_hex(mark, "images", mirror->images_hash);
     if (mirror->edits_count != 0)
         put_hex(mark, "edits", mirror->edits_count);
+    put_hex(mark, "slot", mirror->slot);
     if (mirror->node == 0) {
-        put_hex(mark, "slot", mirror->slot);
         put_hex(mark, "template", mirror->template_hash);
         put_hex(mark, "mutation", mirror->mutation);
     }

@@ -69,7 +69,8 @@ bool control_pod_mirror(const struct control *control, const struct control_view
     const struct bytes version = control_assignment_body(control, view, assignment);
     buf_append_bytes(&node_name, node_find(view, assignment->node).name);
     return version.size_bytes > 0 && node_name.size_bytes > 0 &&
-           build_mirror(view->store, assignment, 0, version, buf_text(&node_name), ret_body);
+           build_mirror(view->store, assignment, assignment->slot.ordinal, version,
+                        buf_text(&node_name), ret_body);
 }
 
 const char *records_pod_key(const struct control_workload *workload,

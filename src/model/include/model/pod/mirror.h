@@ -16,9 +16,9 @@ struct model_mirror {
     uint8_t pod_uid[16];
     uint8_t workload_uid[16];
     uint64_t node; /* 0 while the pod is Pending (docs/adr/0181). */
-    /* What a pod without a node waits for: the ordinal, or the node ID for a DaemonSet, and the
-     * version, as in an assignment. These are not stored once the pod has a node. */
-    uint64_t slot, template_hash, mutation;
+    uint64_t slot; /* The ordinal, or the node ID for a DaemonSet's Pending pod. */
+    /* The version, as in an assignment. It is not stored once the pod has a node. */
+    uint64_t template_hash, mutation;
     uint64_t images_hash; /* 0 unless a client has changed an image. */
     /* How often clients have changed the spec. The object's own generation also counts the writes
      * of nodes, and not the change that first stores it. */
