@@ -126,6 +126,15 @@ def pod_moves(case):
     return case.kind == 'pod' and case.item and not case.theirs and case.did('lose', 'taint')
 
 
+def was_preempted(case):
+    """On both sides, a new pod of higher priority has taken a node from the workload."""
+    def priority(pod):
+        return PRIORITIES.get(case.step.model.templates.get(pod[:2], {}).get('priority'), 0)
+    return all(any(other.new and other.node == pod.node and priority(other) > priority(pod) and pod._replace(new='') not in pods_of(side.after)
+                   for pod in pods_of(side.before, case.name, RUNNING) for other in pods_of(side.after))
+               for side in (case.step.kubernetes, case.step.shoal))
+
+
 @kind
 def job_disruptions(case):
     if case.kind != 'job' or not case.item or case.values('failed')[1] >= case.values('failed')[0]:
@@ -135,7 +144,7 @@ def job_disruptions(case):
     only_pending = [pod[:5] for pod in case.before[1] if pod.node] == [pod[:5] for pod in case.ours if pod.node and not pod.new]
     return (case.item.spec.get('backoff') != 0 or (only_pending and case.did('evict', 'kill'))) and \
         (case.field == 'failed' or case.values('Failed')[0]) and \
-        case.did('lose', 'taint', 'drain', 'evict', 'kill')
+        (case.did('lose', 'taint', 'drain', 'evict', 'kill') or was_preempted(case))
 
 
 @kind
