@@ -69,6 +69,15 @@ static bool is_to_start(const struct control_workload *workload, uint32_t ordina
            (controller->wants != NULL && controller_wants(controller, workload->spec, ordinal));
 }
 
+static bool has_old_pending(const struct planning *planning, uint32_t ordinal)
+{
+    const struct control_workload *workload = planning->workload;
+    const struct pending_pod *pod =
+        pending_in_slot(planning->ctx->control, planning->ctx->view->store, workload, ordinal);
+    return pod != NULL && pod->mirror.template_hash != workload->template_hash &&
+           workload_spares_pending(workload);
+}
+
 static void plan_pods(const struct planning *planning, const struct workload_view *view)
 {
     struct control_workload *workload = planning->workload;
@@ -77,7 +86,8 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
     MEM_AUTO bool *vacant = MEM_NEW_ARRAY(bool, view->slots_count + 1);
     MEM_AUTO uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->slots_count + 1);
     for (uint32_t i = 0; i < view->slots_count; i++)
-        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &actions[i]);
+        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &actions[i]) &&
+                    !has_old_pending(planning, i);
     candidates_find(planning->ctx, workload, workload->spec, &candidates);
     if (view->nodes != NULL)
         memcpy(nodes, view->nodes, view->slots_count * sizeof(*nodes));
@@ -91,6 +101,9 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
             add_entry(planning, i, "starts", nodes[i], "");
         else if (vacant[i])
             add_waiting(planning, &candidates, i);
+        else if (view->slots[i].running == 0 && has_old_pending(planning, i))
+            add_entry(planning, i, "waits", 0,
+                      "its Pending pod may keep the old template until you delete it");
         else if (view->slots[i].running == 0)
             add_entry(planning, i, "is not due", 0, actions[i].idle);
         else if (workload->spec->run.suspended && !pod_info_is_finished(pod_info))

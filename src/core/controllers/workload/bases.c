@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
+#include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/vacancies.h"
@@ -394,13 +395,33 @@ static void show_pending(const struct reconcile_context *ctx,
     }
 }
 
-/* Returns true if a new template leaves the running pods alone. */
-static bool lacks_rollouts(const struct control_workload *workload)
+bool workload_spares_pending(const struct control_workload *workload)
 {
-    return workload->spec->strategy.on_delete || workload->controller->decide == NULL;
+    return !workload->controller->per_node &&
+           (workload->spec->strategy.on_delete || workload->controller->decide == NULL);
 }
 
-/* Sets `spared_template`. As in Kubernetes, such a workload leaves its Pending pods alone too. */
+/* Returns true if an old Pending pod is not admitted, or has a successor. The other side of a
+ * partition may have created it, while a newer pod converted the slot's data. */
+static bool is_obsolete_pending(const struct reconcile_context *ctx,
+                                const struct control_workload *workload, uint32_t ordinal,
+                                uint64_t hash)
+{
+    const struct store *store = ctx->view->store;
+    const struct slot_history base = slot_history(workload, ordinal);
+    struct admission_record record;
+    for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, ordinal);
+         pod != NULL && pod->mirror.slot == ordinal; pod = pending_after(pod))
+        if (pod->mirror.template_hash == workload->template_hash)
+            return true;
+    if (workload->has_own_data && base.template_hash != hash &&
+        retention_find(store, workload, 0, hash).generation < base.generation)
+        return true;
+    return admission_is_required(workload) &&
+           !admission_find_fresh(ctx->control, store, workload, ordinal, hash, &record);
+}
+
+/* Sets `spared_template`. */
 static void spare_pending(const struct reconcile_context *ctx,
                           const struct control_workload *workload, struct slot_assignments *slots)
 {
@@ -413,7 +434,7 @@ static void spare_pending(const struct reconcile_context *ctx,
         const uint64_t hash = pod->mirror.template_hash;
         size_t at = 0;
         if (hash == workload->template_hash || pod->started_node != 0 || slot->kept != NULL ||
-            slot->given_up)
+            slot->given_up || is_obsolete_pending(ctx, workload, (uint32_t)pod->mirror.slot, hash))
             continue;
         while (at < count && hashes[at] != hash)
             at++;
@@ -438,7 +459,7 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
     if (workload->controller->per_node)
         slots->has_pending =
             has_pending_of(ctx, workload, ctx->control->config.node, workload->template_hash);
-    else if (lacks_rollouts(workload))
+    if (workload_spares_pending(workload))
         spare_pending(ctx, workload, slots);
     if (!workload->controller->keeps_templates)
         return;

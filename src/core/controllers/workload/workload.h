@@ -17,6 +17,8 @@ bool pod_must_leave_node(const struct control_view *view, const struct control_w
                          const uint8_t pod_uid[static 16]);
 
 /* ---- bases.c */
+/* Returns true if a new template normally leaves the Pending pods alone (docs/adr/0301). */
+bool workload_spares_pending(const struct control_workload *workload);
 /* Updates the bases of the slots from their pods, and adds them to `view`. O(slots). */
 void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   struct workload_view *view);

@@ -211,6 +211,17 @@ START_TEST(a_pending_pod_outlasts_a_template_that_fits_nowhere)
 }
 END_TEST
 
+START_TEST(an_edit_replaces_a_pending_pod_that_is_not_admitted)
+{
+    apply_replica_set("r", "64");
+    apply_webhook();
+    run_webhook(20000, true);
+    apply_replica_set("r", "600m");
+    run_webhook(70000, false);
+    ck_assert_uint_eq(c.peers[0].pods_started, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/admission");
@@ -223,6 +234,7 @@ int main(void)
     tcase_add_test(tcase, a_replica_added_during_a_rollout_waits_for_the_webhook);
     tcase_add_loop_test(tcase, added_replicas_keep_their_base, 0, 2);
     tcase_add_loop_test(tcase, a_pending_pod_outlasts_a_template_that_fits_nowhere, 0, 2);
+    tcase_add_test(tcase, an_edit_replaces_a_pending_pod_that_is_not_admitted);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);
