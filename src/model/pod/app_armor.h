@@ -2,10 +2,8 @@
 #ifndef SHOAL_MODEL_POD_APP_ARMOR_H
 #define SHOAL_MODEL_POD_APP_ARMOR_H
 
+#include "model/admission/pod_security.h"
 #include "model/decode/pod.h"
-
-/* The name of a container follows. */
-#define MODEL_APP_ARMOR_PREFIX "container.apparmor.security.beta.kubernetes.io/"
 
 /* Returns the profile of a container without one of its own. As in Kubernetes, the annotation
  * precedes the pod's field. */

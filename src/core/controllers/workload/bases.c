@@ -105,14 +105,18 @@ static struct slot_history observe_slot(const struct reconcile_context *ctx,
 
 /* ---- Slots that get the base of others */
 
-/* Returns the pod spec without what its containers run, as a new reference. */
-static json_t *demands_of(const struct kube_pod_parts_spec *pod)
+/* Returns the pod spec without what its containers run, and with the annotations that grant
+ * privileges, as a new reference. */
+static json_t *demands_of(const struct kube_pod_parts *pod)
 {
     static const char *const lists[] = {"containers", "initContainers"};
     static const char *const fields[] = {
         "image",   "imagePullPolicy", "command",       "args",          "env",
         "envFrom", "startupProbe",    "livenessProbe", "readinessProbe"};
-    json_t *spec = slice_parse(pod->json);
+    json_t *spec = slice_parse(pod->spec->json);
+    KUBE_FOREACH (annotation, pod->metadata->annotations)
+        if (string_has_prefix(annotation.key, MODEL_APP_ARMOR_PREFIX))
+            json_object_set_new(spec, annotation.key, json_string(annotation.value));
     for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
             for (size_t k = 0; k < ARRAY_LENGTH(fields); k++)
@@ -151,12 +155,12 @@ static bool may_multiply(const struct reconcile_context *ctx,
     if (current == NULL || !version_newest_of(ctx->view, workload, 0, template_hash, &old))
         return false;
     KUBE_LOCAL(workload_parts, parts, old.body);
-    const struct kube_pod_parts_spec *is = KUBE_OF(workload_parts, current)->spec->template->spec;
-    const struct kube_pod_parts_spec *was = parts->spec->template->spec;
+    const struct kube_pod_parts *is = KUBE_OF(workload_parts, current)->spec->template;
+    const struct kube_pod_parts *was = parts->spec->template;
     json_auto_t *admitted = demands_of(is), *needed = demands_of(was);
     ctx->control->run_bytes += 4 * parse_cost_bytes(old.body) + parse_cost_bytes(current->body);
     return json_equal(admitted, needed) ||
-           (string_equal(is->service_account_name, was->service_account_name) &&
+           (string_equal(is->spec->service_account_name, was->spec->service_account_name) &&
             is_unrestricted(ctx->view->store, &old));
 }
 

@@ -289,6 +289,29 @@ START_TEST(an_undone_pending_pod_takes_only_room_that_is_left)
 }
 END_TEST
 
+#define ANNOTATED(profile)                                                                         \
+    "{'apiVersion':'apps/v1','kind':'ReplicaSet','metadata':{'name':'w'},'spec':{'selector':"      \
+    "{'matchLabels':{'a':'w'}},'template':{'metadata':{'labels':{'a':'w'},'annotations':"          \
+    "{'container.apparmor.security.beta.kubernetes.io/c':'" profile                                \
+    "'}}," SPEC("'nodeSelector':{'a':'b'},") "}}}"
+
+START_TEST(a_pending_pod_does_not_keep_a_privilege_that_an_edit_removes)
+{
+    const char *key = "replicasets.apps/default/w";
+    size_t count = 0;
+    put(key, ANNOTATED("unconfined"));
+    put("namespaces//default", "{'apiVersion':'v1','kind':'Namespace','metadata':{'name':'default',"
+                               "'labels':{'pod-security.kubernetes.io/enforce':'baseline'}}}");
+    put(key, ANNOTATED("runtime/default"));
+    CORE_OBJECTS_FOREACH (pod, c.peers[0].core, "pods/") {
+        buf_auto_t text = BUF_INIT;
+        buf_append_bytes(&text, pod->body);
+        count += strstr(buf_text(&text), "runtime/default") != NULL;
+    }
+    ck_assert_uint_eq(count, 1);
+}
+END_TEST
+
 START_TEST(a_taint_keeps_a_daemon_whose_replacement_is_pending)
 {
     const char *key = "daemonsets.apps/default/w";
@@ -336,6 +359,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_undone_pending_pod_takes_only_room_that_is_left, 0, 3);
     tcase_add_test(tcase, a_taint_keeps_a_daemon_whose_replacement_is_pending);
     tcase_add_test(tcase, a_resumed_job_prefers_a_node_that_never_saw_its_pods);
+    tcase_add_test(tcase, a_pending_pod_does_not_keep_a_privilege_that_an_edit_removes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

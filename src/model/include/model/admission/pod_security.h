@@ -8,6 +8,9 @@
 #include "model/load.h"
 #include "model/types.h"
 
+/* An annotation. The name of a container follows. */
+#define MODEL_APP_ARMOR_PREFIX "container.apparmor.security.beta.kubernetes.io/"
+
 #define MODEL_POD_SECURITY_PREFIX "pod-security.kubernetes.io/"
 /* With this label set to "required", the pods of a namespace must set hostUsers to false. */
 #define MODEL_USER_NAMESPACES_LABEL "shoal.dev/user-namespaces"
