@@ -351,9 +351,11 @@ static int remove_kept_keys(struct rotation *rotation, const json_t *ring)
     if (find_state(ring, "installed") != NULL)
         return error_set(rotation->error, ERROR_CONFLICT,
                          "a rotation was interrupted; run `shoal key rotate` again");
-    if (remove_replaced_keys(rotation, 0) < 0)
-        return error_prefix(rotation->error, "run this again later, or run `shoal key revoke ID`");
-    return 0;
+    if (remove_replaced_keys(rotation, 0) == 0)
+        return 0;
+    if (string_has_prefix(rotation->error->message, DATA_KEY_KEPT))
+        return -1; /* A revocation would not remove that key. */
+    return error_prefix(rotation->error, "run this again later, or run `shoal key revoke ID`");
 }
 
 /* The old cluster key goes first, because its holder could obtain the new CA. */

@@ -381,9 +381,9 @@ struct data_key_step core_data_key_step(const struct core *core)
     struct member_view self;
     struct data_key_step step = {.action = DATA_KEY_RESEAL,
                                  .removable = count > 1 ? keys[count - 1]->fingerprint : 0};
-    /* A full ring has to lose its oldest key first. */
-    if (count == 0 || ring_live(&core->keys.ring, live) == 0 ||
-        (count < CORE_KEYS_MAX && keys[0]->created_wall_ms <= live[0]->created_wall_ms))
+    const bool is_due = count == 0 || ring_live(&core->keys.ring, live) == 0 ||
+                        keys[0]->created_wall_ms <= live[0]->created_wall_ms;
+    if (is_due && count < CORE_KEYS_MAX) /* A full ring has to lose its oldest key first. */
         return (struct data_key_step){DATA_KEY_INSTALL, step.removable};
     bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));
@@ -402,5 +402,7 @@ struct data_key_step core_data_key_step(const struct core *core)
     /* Resealing an outdated Secret could undo an update. */
     if (is_catching_up && step.removable != 0 && step.action == DATA_KEY_RESEAL)
         step.action = DATA_KEY_WAIT;
+    if (is_due && step.action == DATA_KEY_DEFER) /* It fails, which the client has to learn. */
+        step.action = DATA_KEY_INSTALL;
     return step;
 }

@@ -289,7 +289,7 @@ END_TEST
 /* Each rotation that has to keep the old data key adds one. */
 START_TEST(test_a_full_ring_makes_room_for_a_new_data_key)
 {
-    struct key_cluster *cluster = key_cluster_new(1, 9);
+    struct key_cluster *cluster = key_cluster_new(2, 9);
     const struct core *core = cluster->peers[0].core;
     for (uint64_t i = 0; i < CORE_KEYS_MAX; i++) {
         ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL);
@@ -297,10 +297,16 @@ START_TEST(test_a_full_ring_makes_room_for_a_new_data_key)
         key_cluster_run(cluster, SOON_MS);
     }
     ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_RESEAL);
-    ck_assert_int_eq(remove_other(cluster, 0, core_data_key_step(core).removable), ERROR_NONE);
+    const uint64_t oldest = core_data_key_step(core).removable;
+    ck_assert_int_eq(remove_other(cluster, 0, oldest), ERROR_UNAVAILABLE); /* It asks the peer. */
+    key_cluster_run(cluster, 200);
+    ck_assert_int_eq(remove_other(cluster, 0, oldest), ERROR_NONE);
     key_cluster_run(cluster, SOON_MS);
     ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL);
     ck_assert_int_eq(install_other(cluster, 0, 99, true), ERROR_NONE);
+    key_cluster_stop(cluster, 1);
+    key_cluster_run(cluster, 30000);
+    ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL); /* It is not deferred. */
     key_cluster_free(cluster);
 }
 END_TEST
