@@ -277,7 +277,7 @@ case_up_uploads_large_directories() {
     compose_write big <<'YAML'
 services:
   reader: {SLEEPER, user: '1000', volumes: ['./models:/m:ro', './models/a.gguf:/a:ro']}
-  writer: {SLEEPER, user: '1000', volumes: ['./work:/w']}
+  writer: {SLEEPER, user: '1000', volumes: ['./state:/w']}
 YAML
     dir=$MACHINES_DIR/shared/big
     mkdir -p "$dir/models/sub/empty"
@@ -285,7 +285,7 @@ YAML
     echo 1 | tee "$dir/models/sub/"{run,gone,edited} >/dev/null
     chmod 700 "$dir/models/sub/run"
     ln -s /bin "$dir/models/link"
-    cp -a "$dir/models" "$dir/work"
+    cp -a "$dir/models" "$dir/state"
     head -c 17000000 /dev/urandom >"$dir/models/part"
     head -c 4000000 /dev/urandom | split -b 20000 - "$dir/models/x"
     compose_run big up
@@ -294,8 +294,8 @@ YAML
     before=$(compose_pod reader && compose_pod writer)
     expect_no_match "an unchanged project" Uploaded "$(compose_run big up 2>&1)"
     expect_equal "the pods" "$before" "$(compose_pod reader && compose_pod writer)"
-    echo 2 | tee -a "$dir/work/a.gguf" | tee "$dir"/{models,work}/sub/edited >/dev/null
-    rm "$dir"/{models,work}/sub/gone
+    echo 2 | tee -a "$dir/state/a.gguf" | tee "$dir"/{models,state}/sub/edited >/dev/null
+    rm "$dir"/{models,state}/sub/gone
     mv "$dir/models/"{part,renamed}
     echo 2 | tee "$dir/models/xa"? >/dev/null
     said=$(compose_run big up 2>&1)
