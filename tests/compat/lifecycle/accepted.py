@@ -1,9 +1,9 @@
 """Explains a difference between the two sides: as a kind that the documentation lists, or as a free choice."""
 from collections import Counter
 
-from bounds import is_crowded, is_eligible
+from bounds import is_crowded, suits_node
 from manifests import PRIORITIES
-from runner import RUNNING, Pod, pods_of
+from runner import RUNNING, pods_of
 
 FREE_CHOICE = 'free choice'
 KINDS = {}  # The rules, by their names in docs/reference/workload-differences.md.
@@ -53,11 +53,11 @@ def computed_status(case):
     if case.field == 'Progressing' and case.item:
         was_resumed = case.item.spec.get('paused') is False and all(pod.v == case.item.template['v'] for pod in case.ours)
         return theirs.endswith(IN_PROGRESS) and (ours.endswith(IN_PROGRESS) or (was_resumed and ours == 'True NewReplicaSetAvailable'))
-    if case.kind == 'ds' and case.pods_differ and \
-            (case.did('taint') or (case.did('lose') and len(case.ours) >= case.values('desiredNumberScheduled')[1])):
+    if case.kind == 'ds' and case.pods_differ and (any(action.argument == 'NoExecute' for action in case.step.actions) or
+                                                   (case.did('lose') and len(case.ours) >= case.values('desiredNumberScheduled')[1])):
         return len(case.ours) == len(case.theirs) - 1 and [pod for pod in case.theirs if pod.node] == [pod for pod in case.ours if pod.node]
     if case.kind == 'ds' and case.item and case.field not in ('pods', 'started'):
-        eligible = sum(is_eligible(model, Pod(case.name, case.item.template['v'], '', '', '', ''), node) for node in model.nodes)
+        eligible = sum(suits_node(model, case.name, case.item.template, node) for node in model.nodes)
         return case.values('desiredNumberScheduled')[0] != eligible == case.values('desiredNumberScheduled')[1]
     return case.field == 'Suspended' and (theirs, ours) == ('False JobResumed', '')
 
@@ -74,13 +74,13 @@ def rebalancing(case):
 
 @kind
 def rollout_recovers(case):
-    if not case.item or not case.follows_pods():
+    if not case.item or not case.follows_pods() or case.kind in ('rs', 'rc'):
         return False
     if case.kind == 'ds' and case.did('set') and case.old_item.spec.get('surge') and not case.pods_differ:
         return sum(bool(pod.new) for pod in case.ours) < sum(bool(pod.new) for pod in case.theirs)
     if case.kind == 'sts':
         return any(pod.v != case.item.template['v'] and pod.state != 'ready' for pod in case.theirs)
-    if case.kind in ('rs', 'rc') or case.item.spec.get('strategy') == 'OnDelete':
+    if case.item.spec.get('strategy') == 'OnDelete':
         return any(pod.v != case.item.template['v'] and pod.state == 'pending' for pod in case.theirs)
     if case.did('edit', 'undo') and not case.item.spec.get('paused') and all(pod.v == case.item.template['v'] for pod in case.ours):
         old = [pod.state for pod in case.theirs if pod.v != case.item.template['v']]

@@ -8,13 +8,16 @@ def tolerates(template, effect):
     return what in ('all', effect) or (isinstance(what, int) and effect == 'NoExecute')
 
 
-def is_eligible(model, pod, name):
-    node, template = model.nodes[name], model.templates[pod.app, pod.v]
-    get = template.get
+def suits_node(model, app, template, name):
+    node, get = model.nodes[name], template.get
     return all((get('on', name) == name, get('node', name) == name, name in get('in', name), name not in get('notin', ''),
-                get('disk') in (None, node.labels.get('disk')), not get('gate'), not get('scheduler'),
-                not node.cordoned or model.kinds[pod.app] == 'ds',
+                get('disk') in (None, node.labels.get('disk')), not node.cordoned or model.kinds[app] == 'ds',
                 node.taint in (None, 'PreferNoSchedule') or tolerates(template, node.taint)))
+
+
+def is_eligible(model, pod, name):
+    template = model.templates[pod.app, pod.v]
+    return suits_node(model, pod.app, template, name) and not template.get('gate') and not template.get('scheduler')
 
 
 def is_near(model, rule, name, other_name):

@@ -146,11 +146,8 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
                                   ? "nothing: the pod has finished"
                                   : "nothing: each node has its own pod");
     } else if (pod_info->present && is_stopping(pod_info) && !pod_info->moves) {
-        buf_append_text(text, "once the pod has terminated, a replacement starts");
-        if (next != NULL) {
-            buf_append_text(text, " on ");
-            why_name_node(view, next->member->node, text);
-        }
+        buf_append_text(
+            text, "a replacement starts when the pod has terminated, or earlier if both may run");
     } else if (pod_info->present) {
         buf_append_text(text, pod_info->moves
                                   ? "a replacement starts on another node, then the pod stops on "
@@ -275,6 +272,13 @@ static json_t *list_slots(const struct reconcile_context *ctx,
 {
     json_t *slots = json_array();
     MEM_AUTO struct slot_action *actions = controller_actions(workload->controller, view, NULL);
+    if (view->misplaced_unavailable_count > 0 && !view->spec->strategy.on_delete &&
+        view->pods.updated < view->pods.active)
+        json_array_append_new(
+            slots,
+            show_idle(
+                0, "a new pod on a tainted node is not Ready, and counts against maxUnavailable; "
+                   "delete that pod, or remove the taint"));
     for (int healthy = 0; healthy < 2; healthy++)
         for (uint32_t i = 0; i < view->slots_count && json_array_size(slots) < SLOTS_SHOWN_MAX;
              i++) {

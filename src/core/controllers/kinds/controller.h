@@ -147,6 +147,7 @@ struct workload_view {
      * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;
     uint32_t misplaced_count;
+    uint32_t misplaced_unavailable_count; /* New pods on such nodes, including Pending ones. */
     uint32_t old_max; /* If not 0, further vacant slots run the current template. */
     /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
      * or `slots_count` if it should have no pod. */
@@ -202,6 +203,7 @@ struct controller {
     bool chooses_slots;
     /* The old templates of an unfinished rollout keep their slots (workload/bases.c). */
     bool keeps_templates;
+    bool has_no_rollouts; /* A new template applies only to the pods that are created later. */
 
     uint32_t (*slots)(const struct model_workload *spec);
     /* Returns true if each slot is started at most once (pods/run_once.h). May be NULL. */

@@ -41,8 +41,10 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     const uint64_t surge =
         model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
+    /* A broken pod may get its node tainted, which must not pass the rollout on to the next. */
+    uint64_t missing = workload->misplaced_unavailable_count;
     /* `place` is the position among the nodes that have an old pod. */
-    uint64_t missing = 0, place = 0, doubled_before = 0, doubled_after = 0;
+    uint64_t place = 0, doubled_before = 0, doubled_after = 0;
     bool is_updated = true;
     if (workload->spec->strategy.on_delete) { /* An earlier strategy may have left a surge. */
         for (uint32_t i = 0; i <= workload->slots_count; i++) /* Includes a misplaced pod. */

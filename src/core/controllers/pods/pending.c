@@ -89,8 +89,7 @@ static bool is_needed(const struct pending_pass *pass, const struct model_mirror
         return false;
     const struct slot_action *action = &pass->actions[ordinal];
     const uint64_t hash = mirror->template_hash;
-    if ((hash != action->target && hash != action->base) ||
-        (per_node && action->waits && !action->surges))
+    if ((hash != action->target && hash != action->base) || (per_node && action->stop != NULL))
         return false;
     find_record(pass, ordinal, hash, &record);
     if (record.has_pod)

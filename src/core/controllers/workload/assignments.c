@@ -130,6 +130,36 @@ static bool is_left_behind(const struct collection *collection, const struct pod
            member_of(collection->world, pod_info->node) == NULL;
 }
 
+static void count_misplaced(const struct collection *collection, const struct pod_info *pod)
+{
+    struct workload_view *view = collection->view;
+    view->misplaced_count += pod->state == WIRE_ASSIGNMENT_STATE_RUNNING;
+    view->misplaced_unavailable_count += pod->template_hash == view->spec->template_hash &&
+                                         !pod->available && !pod_info_is_finished(pod) &&
+                                         pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+                                         member_of(collection->world, pod->node) != NULL;
+}
+
+static void count_misplaced_pending(const struct control *control,
+                                    const struct collection *collection)
+{
+    struct workload_view *view = collection->view;
+    for (struct pending_pod *pod = pending_from(control, collection->workload->uid, 0); pod != NULL;
+         pod = pending_after(pod)) {
+        const uint64_t node = pod->mirror.slot;
+        if (pod->started_node != 0 || per_node_slot(view, node) < view->slots_count ||
+            member_of(collection->world, node) == NULL)
+            continue;
+        bool is_alone = true;
+        STORE_BRIEFS_FOREACH (other, collection->world->store,
+                              .workload_uid = collection->workload->uid)
+            is_alone &= other->node != node || other->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+        view->misplaced_count += is_alone;
+        view->misplaced_unavailable_count +=
+            is_alone && pod->mirror.template_hash == view->spec->template_hash;
+    }
+}
+
 static void collect(void *context, const struct store_assignment_brief *assignment)
 {
     struct collection *collection = context;
@@ -152,8 +182,8 @@ static void collect(void *context, const struct store_assignment_brief *assignme
                                           (pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
                                            pod_info_is_finished(&pod_info)));
     uint32_t slot = slot_of(collection, assignment);
-    view->misplaced_count += view->nodes != NULL && slot >= view->slots_count &&
-                             assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
+    if (view->nodes != NULL && slot >= view->slots_count)
+        count_misplaced(collection, &pod_info);
     if (slot != NO_SLOT && (assignment->object_generation == ADOPTED_GENERATION ||
                             !slot_is_released(collection->workload, assignment->state))) {
         MEM_GROW(view->slot_pods, collection->count, collection->capacity);
@@ -181,6 +211,8 @@ void workload_view_init(const struct control *control, const struct control_view
     struct collection collection = {
         .world = view, .view = ret_view, .workload = workload, .self = control->config.node};
     adopted_each_in_slots(control, view->store, workload, collect, &collection);
+    if (workload->controller->per_node)
+        count_misplaced_pending(control, &collection);
     for (size_t i = 0; i < collection.count; i++)
         note_assignment(&collection, &ret_view->slots[ret_view->slot_pods[i].slot],
                         &ret_view->slot_pods[i].info);
