@@ -16,6 +16,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/volumes/csi.h"
@@ -163,8 +164,12 @@ static void review_changed_nodes(struct control *control, const struct control_v
 static bool offer_is_taken(const struct control_view *view, const struct control_workload *workload,
                            const struct wire_offer *offer)
 {
+    const struct vacancy *vacancy =
+        vacancy_find(workload, offer->slot.ordinal, workload->template_hash);
     STORE_BRIEFS_FOREACH (assignment, view->store, .slot = &offer->slot) {
-        if (slot_is_released(workload, assignment->state))
+        if (slot_is_released(workload, assignment->state) ||
+            (vacancy != NULL && vacancy->overlaps &&
+             assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING))
             continue;
         bool moves =
             assignment->wants_move || pod_must_leave_node(view, workload, workload->spec,

@@ -19,6 +19,7 @@ static void status(const struct workload_view *workload, json_t *status)
 
 const struct controller controller_replicaset = {
     .kind = MODEL_KIND_REPLICASET,
+    .has_no_rollouts = true,
     .chooses_slots = true,
     .slots = slots,
     .name_pod = name_from_workload,
@@ -26,6 +27,7 @@ const struct controller controller_replicaset = {
 };
 const struct controller controller_replicationcontroller = {
     .kind = MODEL_KIND_REPLICATIONCONTROLLER,
+    .has_no_rollouts = true,
     .chooses_slots = true,
     .slots = slots,
     .name_pod = name_from_workload,

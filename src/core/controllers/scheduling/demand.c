@@ -7,6 +7,10 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workload/workload.h"
 
+/* How long the replacement of a deleted pod waits for it to terminate. Most pods need less, and
+ * their replacements can then take the same room without preempting. */
+#define TERMINATION_WAIT_MS 3000
+
 bool workload_may_overlap(const struct control_workload *workload)
 {
     uint32_t surge, unavailable;
@@ -33,9 +37,32 @@ static bool is_in_the_way(const struct control_workload *workload, const struct 
     return is_moved ? !workload_may_overlap(workload) : !action->surges;
 }
 
+/* Returns true if the slot's pods terminate so slowly that a new one should start beside them. It
+ * must not open the data that they are still writing. */
+static bool terminates_slowly(const struct reconcile_context *ctx,
+                              struct control_workload *workload,
+                              const struct slot_assignments *slot)
+{
+    const struct instant now = ctx->view->now;
+    wall_ms_t since_wall_ms = 0;
+    if (slot->running > 0 || !workload_may_overlap(workload) || workload->spec->persists_data)
+        return false;
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next) {
+        const struct wire_assignment *assignment =
+            store_assignment(ctx->view->store, pod->node, pod->pod_uid);
+        /* A webhook may have added a volume. */
+        if (assignment == NULL || assignment->mutation != 0 ||
+            hlc_is_future(assignment->stopping_wall_ms, now.wall_ms))
+            return false;
+        since_wall_ms = max_u64(since_wall_ms, assignment->stopping_wall_ms);
+    }
+    const wall_ms_t due_wall_ms = since_wall_ms + TERMINATION_WAIT_MS;
+    return due_wall_ms <= now.wall_ms ||
+           workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
+}
+
 /* Completes a vacancy that has its slot and template. Returns true if it may be filled now. */
-static bool examine_vacancy(const struct reconcile_context *ctx,
-                            const struct control_workload *workload,
+static bool examine_vacancy(const struct reconcile_context *ctx, struct control_workload *workload,
                             const struct slot_assignments *slot, const struct slot_action *action,
                             struct vacancy *vacancy)
 {
@@ -55,6 +82,11 @@ static bool examine_vacancy(const struct reconcile_context *ctx,
         vacancy->previous_node = workload->warm_node;
         is_blocked = false;
     }
+    /* A workload that wakes up waits for the node that has its data. */
+    vacancy->overlaps = is_blocked && hash == workload->template_hash &&
+                        (vacancy->ordinal != 0 || slot->best.node != workload->warm_node) &&
+                        terminates_slowly(ctx, workload, slot);
+    is_blocked &= !vacancy->overlaps;
     if (hash != workload->template_hash || member_of(ctx->view, vacancy->previous_node) == NULL)
         vacancy->previous_node = 0;
     return !is_blocked && !action->waits && (vacancy->is_base || !action->awaits_record);
@@ -66,8 +98,7 @@ struct vacancy_list {
     bool has_new;
 };
 
-static void add_vacancy(const struct reconcile_context *ctx,
-                        const struct control_workload *workload,
+static void add_vacancy(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slot, const struct slot_action *action,
                         struct vacancy vacancy, struct vacancy_list *list)
 {
@@ -78,7 +109,8 @@ static void add_vacancy(const struct reconcile_context *ctx,
     vacancy.since_boot_ms = BOOT_MS_NEVER;
     vacancy.may_preempt = true; /* Unless the queue finds otherwise. */
     if (examine_vacancy(ctx, workload, slot, action, &vacancy)) {
-        const bool is_new = known == NULL || known->since_boot_ms == BOOT_MS_NEVER;
+        const bool is_new = known == NULL || known->since_boot_ms == BOOT_MS_NEVER ||
+                            known->overlaps != vacancy.overlaps;
         vacancy.since_boot_ms = is_new ? ctx->view->now.boot_ms : known->since_boot_ms;
         vacancy.room_boot_ms = is_new ? 0 : known->room_boot_ms;
         vacancy.placed_boot_ms = is_new ? 0 : known->placed_boot_ms;

@@ -55,6 +55,7 @@ struct vacancy {
     bool may_preempt; /* No pod of its shape is ahead of it. */
     bool is_base;
     bool is_optional; /* That pod may also stay, so only its node looks for another one. */
+    bool overlaps;    /* It has stopped waiting for a deleted pod, which is still terminating. */
     bool is_proposed_here;
 };
 

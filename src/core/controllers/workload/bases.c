@@ -203,7 +203,7 @@ static bool is_overdue(const struct reconcile_context *ctx, struct control_workl
                        uint32_t ordinal, uint64_t template_hash)
 {
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, template_hash);
-    return vacancy != NULL && vacancy_is_due(vacancy) &&
+    return vacancy != NULL && vacancy_is_due(vacancy) && !vacancy->overlaps &&
            workload_has_reached(ctx, workload, vacancy->since_boot_ms + FALL_BACK_MS);
 }
 
@@ -401,8 +401,8 @@ static void show_pending(const struct reconcile_context *ctx,
 
 bool workload_spares_pending(const struct control_workload *workload)
 {
-    return !workload->controller->per_node &&
-           (workload->spec->strategy.on_delete || workload->controller->decide == NULL);
+    return workload->controller->has_no_rollouts ||
+           (workload->spec->strategy.on_delete && !workload->controller->per_node);
 }
 
 /* Returns true if an old Pending pod is not admitted, or has a successor. The other side of a
@@ -421,8 +421,15 @@ static bool is_obsolete_pending(const struct reconcile_context *ctx,
     if (workload->has_own_data && base.template_hash != hash &&
         retention_find(store, workload, 0, hash).generation < base.generation)
         return true;
-    return admission_is_required(workload) &&
-           !admission_find_fresh(ctx->control, store, workload, ordinal, hash, &record);
+    version_auto_t old = {.spec = NULL};
+    if (!admission_is_required(workload) ||
+        admission_find_fresh(ctx->control, store, workload, ordinal, hash, &record))
+        return false;
+    if (!version_newest_of(ctx->view, workload, 0, hash, &old))
+        return true;
+    /* If only the new template needs admission, the old pod is about to get its record. */
+    ctx->control->run_bytes += 3 * parse_cost_bytes(old.body);
+    return admission_is_matched(ctx, workload, &old);
 }
 
 /* Sets `spared_template`. */

@@ -326,6 +326,56 @@ START_TEST(a_taint_keeps_a_daemon_whose_replacement_is_pending)
 }
 END_TEST
 
+START_TEST(a_pod_that_terminates_slowly_is_replaced_unless_both_must_not_run)
+{
+    const char *key = "deployments.apps/default/w";
+    char pod_key[256];
+    put(BLOCKER, "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'blocker',"
+                 "'namespace':'other'}," SPEC("") "}");
+    put_workload(
+        key, "Deployment", _i == 1 ? "'strategy':{'type':'Recreate'}," : "",
+        _i == 2 ? "'volumes':[{'name':'d','hostPath':{'path':'/d'}}],'initContainers':[{'name':'i',"
+                  "'image':'i','volumeMounts':[{'name':'d','mountPath':'/d'}]}],"
+                : "");
+    TEXT_FORMAT(pod_key, "%s", stored_pod().key);
+    open_node(1, false);
+    open_node(2, false);
+    ck_assert_uint_eq(c.peers[1].pods_count, 1);
+    c.pods_linger = true;
+    cluster_write(&c, 1, CORE_DELETE, pod_key, "", CORE_ACK_LOCAL, 0);
+    run(2500);
+    ck_assert_uint_eq(c.peers[2].pods_started, 0);
+    run(2500);
+    ck_assert(c.peers[1].pods[0].stopped);
+    ck_assert_uint_eq(c.peers[2].pods_started, _i == 0);
+    c.pods_linger = false;
+    run(15000);
+    ck_assert_uint_eq(c.peers[1].pods_started + c.peers[2].pods_started, 2);
+}
+END_TEST
+
+START_TEST(an_updated_pod_that_terminates_slowly_does_not_return_to_the_old_template)
+{
+    const char *key = "deployments.apps/default/w";
+    char pod_key[256];
+    put_workload(key, "Deployment", "'replicas':2,", "'tolerations':[{'key':'t'}],");
+    open_node(0, true);
+    open_node(1, true);
+    put_workload(key, "Deployment", "'replicas':2,", "'hostname':'new',");
+    CORE_OBJECTS_FOREACH (pod, c.peers[0].core, "pods/")
+        if (core_assignment_of_pod(c.peers[0].core, pod->uid) == NULL)
+            TEXT_FORMAT(pod_key, "%s", pod->key);
+    open_node(2, false);
+    c.pods_linger = true;
+    cluster_write(&c, 2, CORE_DELETE, pod_key, "", CORE_ACK_LOCAL, 0);
+    run(30000);
+    c.pods_linger = false;
+    run(15000);
+    ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started, 2);
+    ck_assert_uint_eq(c.peers[2].pods_started, 2);
+}
+END_TEST
+
 #define JOB(suspend)                                                                               \
     "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'w'},'spec':{'suspend':" suspend     \
     ",'template':{" SPEC(                                                                          \
@@ -360,6 +410,10 @@ int main(void)
     tcase_add_test(tcase, a_taint_keeps_a_daemon_whose_replacement_is_pending);
     tcase_add_test(tcase, a_resumed_job_prefers_a_node_that_never_saw_its_pods);
     tcase_add_test(tcase, a_pending_pod_does_not_keep_a_privilege_that_an_edit_removes);
+    tcase_add_loop_test(tcase, a_pod_that_terminates_slowly_is_replaced_unless_both_must_not_run, 0,
+                        3);
+    tcase_add_test(tcase,
+                   an_updated_pod_that_terminates_slowly_does_not_return_to_the_old_template);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
