@@ -304,9 +304,10 @@ static void play_turnover_round(struct sim *sim, uint32_t unused_name)
         retire(sim, node);
     maybe_rotate(sim);
     pause_briefly(sim);
-    if (node->core == NULL)
-        join(sim, choose(sim, 2) == 0 ? node : choose_node(sim, false, node),
-             choose(sim, 2) == 0 ? turnover->names[node->index] : unused_name);
+    if (node->core == NULL) {
+        const uint32_t name = choose(sim, 2) == 0 ? turnover->names[node->index] : unused_name;
+        join(sim, choose(sim, 2) == 0 ? node : choose_node(sim, false, node), name);
+    }
     if (choose(sim, 3) == 0) /* A restarted node also has to fetch its peers' records. */
         fault_crash(sim, choose_node(sim, true, turnover->admin), 1);
     pause_briefly(sim);

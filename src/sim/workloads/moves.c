@@ -197,8 +197,10 @@ void moves_tick(struct sim *sim)
     for (size_t i = 0; i < REPLICAS_MOVES_COUNT; i++) {
         struct sim_move *move = &sim->replicas->moves[i];
         if (move->step == MOVE_IDLE && move->fault_ms == 0 && !sim->replicas->is_calm &&
-            prng_below(prng, sim->replicas->moves_pause_ms / REPLICAS_TICK_MS) == 0)
-            moves_begin(sim, move, 1 + prng_below(prng, REPLICAS_VOLUMES_COUNT - 1), any_node(sim));
+            prng_below(prng, sim->replicas->moves_pause_ms / REPLICAS_TICK_MS) == 0) {
+            struct sim_node *to = any_node(sim);
+            moves_begin(sim, move, 1 + prng_below(prng, REPLICAS_VOLUMES_COUNT - 1), to);
+        }
         advance_move(sim, move);
     }
 }
