@@ -105,7 +105,8 @@ struct preemptor {
     struct budgets budgets;
     struct place_occupant *occupants; /* Those of the node that was examined last. */
     size_t count, capacity;
-    /* The result may change without an event: a profile is missing, or a decline will expire. */
+    /* The result may change without an event: a profile is missing, a decline will expire, or the
+     * room of a terminating pod may pass straight to another of its size. */
     bool is_provisional;
     struct yield_taker taker;
     bool can_run_here; /* For a requested model: it would fit here once all turns are over. */
@@ -375,6 +376,7 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
             preemptor->can_run_here = fits_after_turns(preemptor, member_of(ctx->view, node));
         if (!choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
+        preemptor->is_provisional |= price.count == 0;
         if (price.count == 0)
             return 0;
         if (best_node == 0 || place_cost_is_less(&price, &best)) {
