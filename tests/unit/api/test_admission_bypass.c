@@ -799,11 +799,15 @@ static void delete_pods(int round)
 static void evict(int round)
 {
     char url[300], body[256];
-    const struct identity pod = first_of(PODS);
-    TEXT_FORMAT(url, "%s/eviction", pod.url);
-    TEXT_FORMAT(body, "{'apiVersion':'policy/v1','kind':'Eviction','metadata':{'name':'%s'}}",
-                pod.name);
-    send_as(tenant, "POST", url, body, 201);
+    send_as(tenant, "GET", PODS, NULL, 200);
+    json_auto_t *pods = json_incref(json_object_get(response.json, "items"));
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const char *name = field_text(json_array_get(pods, i), "metadata.name");
+        TEXT_FORMAT(url, PODS "/%s/eviction", name);
+        TEXT_FORMAT(body, "{'apiVersion':'policy/v1','kind':'Eviction','metadata':{'name':'%s'}}",
+                    name);
+        send_as(tenant, "POST", url, body, 201);
+    }
 }
 
 static void scale_down_and_up(int round)
@@ -833,11 +837,11 @@ static const struct {
     {recreate, "'hard':{'cpu':'2m'}", 2},
     {recreate, "'hard':{'limits.cpu':'100m'},'scopes':['NotBestEffort']", 2},
     {scale_down_for_a_pod, "'hard':{'pods':'2'}", 2},
-    /* A terminating pod keeps its slot. */
-    {delete_pods, "'hard':{'pods':'2'}", 1},
-    {evict, "'hard':{'pods':'2'}", 1},
-    {scale_down_and_up, "'hard':{'pods':'2'}", 1},
+    {delete_pods, "'hard':{'pods':'2'}", 2},
+    {evict, "'hard':{'pods':'2'}", 2},
+    {scale_down_and_up, "'hard':{'pods':'2'}", 2},
     /* These quotas do not limit the pods. */
+    {delete_pods, "'hard':{'count/deployments.apps':'1'}", 4},
     {roll, "'hard':{'pods':'2'},'scopes':['BestEffort']", 4},
     {recreate, "'hard':{'count/deployments.apps':'1'}", 4},
 };
@@ -847,10 +851,10 @@ START_TEST(a_new_pod_waits_for_the_quota_that_terminating_pods_use)
     limit_slow_pods(replacements[_i].quota_spec);
     send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SLOW("50m")), 201);
     for (int round = 0; round < 3; round++) {
-        rig_turn(&rig, 2000);
+        rig_turn(&rig, 5000); /* A terminating pod keeps its slot for 3 s. */
         replacements[_i].replace(round);
     }
-    rig_turn(&rig, 2000);
+    rig_turn(&rig, 5000);
     ck_assert_uint_eq(running_count, replacements[_i].running_count);
     send_as(tenant, "GET", PODS, NULL, 200);
     ck_assert((strstr(response.text, "ResourceQuota q") != NULL) == (running_count == 2));
