@@ -103,6 +103,13 @@ static bool precedes_running_jobs(const struct tenant *tenant)
            compare_ages(tenant->walk.entry->account, tenant->walk.oldest_job) < 0;
 }
 
+/* The result can exceed the whole, while the pods of lost nodes keep their slots. */
+static uint64_t fraction_of(uint64_t amount, uint64_t total)
+{
+    const unsigned __int128 fraction = ((unsigned __int128)amount << 32) / total;
+    return fraction < UINT64_MAX ? (uint64_t)fraction : UINT64_MAX;
+}
+
 /* Returns the largest fraction of a resource that the namespace uses, in units of 2^-32. Its oldest
  * Job is free, because its services or its later Jobs could otherwise keep that Job behind other
  * namespaces forever. */
@@ -115,8 +122,7 @@ static uint64_t dominant_share(const struct place_queue *queue, const struct ten
     for (size_t i = 0; i < queue->columns_count; i++) {
         const uint64_t total = queue->capacity.of[i];
         if (total > 0)
-            share = max_u64(
-                share, (uint64_t)(((unsigned __int128)min_u64(usage->of[i], total) << 32) / total));
+            share = max_u64(share, fraction_of(usage->of[i], total));
     }
     return share;
 }
