@@ -85,6 +85,7 @@ START_TEST(deletion_wins_over_a_newer_edit)
     put_object(_i == 0 ? a : b, &edit);
     put_object(_i == 0 ? b : a, &deletion);
     exchange_equal(a, b, NULL);
+    ck_assert_int_eq(put_object(a, &edit), STORE_DEAD); /* A third node still spreads it. */
     ck_assert_ptr_null(store_object(a, "a"));
     ck_assert_ptr_null(store_object(b, "a"));
 }
