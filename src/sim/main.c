@@ -40,6 +40,7 @@ static const char usage[] =
     "  --slow              make disks and CPUs slow, and check that no pod with a lease stops\n"
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
+    "  --linger            a quarter of the pods ignore SIGTERM for up to 6 s\n"
     "  --csi               run workloads whose volumes belong to CSI drivers\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
     "  --models            send requests to more models than there are GPUs\n"
@@ -98,6 +99,7 @@ enum option_id {
     REPLICAS,
     SLOW,
     CRON_FORBIDS,
+    LINGER,
     CSI,
     ON_DEMAND,
     MODELS,
@@ -131,6 +133,7 @@ static const struct option long_options[] = {
     {"slow", no_argument, NULL, SLOW},
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
+    {"linger", no_argument, NULL, LINGER},
     {"csi", no_argument, NULL, CSI},
     {"on-demand", no_argument, NULL, ON_DEMAND},
     {"models", no_argument, NULL, MODELS},
@@ -236,23 +239,15 @@ static int take_number(struct command *command, int id, const char *value)
 static bool *flag_of(struct command *command, int id)
 {
     bool *const flags[] = {
-        [LIAR] = &command->options.liar,
-        [ADMISSION] = &command->options.admission,
-        [RUN_ONCE] = &command->options.run_once,
-        [CSI] = &command->options.csi,
-        [ON_DEMAND] = &command->options.on_demand,
-        [MODELS] = &command->options.models,
-        [EDITS] = &command->options.edits,
-        [GANGS] = &command->options.gangs,
-        [QUEUE] = &command->options.queue,
-        [REPLICAS] = &command->options.replicas,
-        [SLOW] = &command->options.slow,
-        [CRON_FORBIDS] = &command->options.cron_forbids,
-        [NO_API] = &command->options.no_api,
-        [NO_SHRINK] = &command->no_shrink,
-        [HISTORY] = &command->options.history,
-        [TRACE] = &command->options.trace,
-        [QUIET] = &command->quiet,
+        [LIAR] = &command->options.liar,           [ADMISSION] = &command->options.admission,
+        [RUN_ONCE] = &command->options.run_once,   [CSI] = &command->options.csi,
+        [ON_DEMAND] = &command->options.on_demand, [MODELS] = &command->options.models,
+        [EDITS] = &command->options.edits,         [GANGS] = &command->options.gangs,
+        [QUEUE] = &command->options.queue,         [REPLICAS] = &command->options.replicas,
+        [SLOW] = &command->options.slow,           [CRON_FORBIDS] = &command->options.cron_forbids,
+        [LINGER] = &command->options.linger,       [NO_API] = &command->options.no_api,
+        [NO_SHRINK] = &command->no_shrink,         [HISTORY] = &command->options.history,
+        [TRACE] = &command->options.trace,         [QUIET] = &command->quiet,
     };
     return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
@@ -334,6 +329,7 @@ static void print_replay(const struct sim_options *options)
         fputs(" --history", stdout);
     if (options->no_api)
         fputs(" --no-api", stdout);
+    fputs(options->linger ? " --linger" : "", stdout);
     fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "src/sim/checks/eligibility.h"
 #include "src/sim/edits/edits.h"
@@ -100,6 +101,16 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
     wire_arena_fini(&arena);
 }
 
+/* A pod that ignores SIGTERM can outlast its lease, or meet its replacement. */
+static uint64_t lingering_ms(struct sim *sim, struct sim_pod *pod, const struct effect *effect)
+{
+    if (sim->gangs != NULL)
+        return ranks_stopped(sim, pod, effect);
+    const bool runs = pod != NULL && !pod->finished && !pod->late;
+    return sim->options.linger && runs && pod->uid[0] % 4 == 0 ? min_u64(effect->duration_ms, 6000)
+                                                               : 0;
+}
+
 void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
     struct sim_pod *pod = sim_pods_find(node, effect->pod_uid);
@@ -116,7 +127,7 @@ void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *
     sim_trace(sim, "m%u stops pod %02x%02x: %s", node->index, effect->pod_uid[0],
               effect->pod_uid[1], (const char *)effect->text.data);
     schedule_pod(sim, node, effect->pod_uid, SIM_POD_GONE,
-                 prng_between(&sim->prng, 1, 500) + ranks_stopped(sim, pod, effect));
+                 prng_between(&sim->prng, 1, 500) + lingering_ms(sim, pod, effect));
 }
 
 static void report_pod(struct sim *sim, struct sim_node *node, enum event_kind kind,

@@ -67,6 +67,7 @@ struct sim_options {
     bool history;          /* Clients race for a few objects, and no pods run. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
+    bool linger;           /* Some pods take seconds to terminate. */
     bool no_api;           /* Nodes run no API, and users write to the cores. */
     bool trace;            /* Print all trace lines and faults to stdout. */
     struct script *script; /* A scenario that replaces random users and faults, or NULL. */
