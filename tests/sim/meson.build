@@ -77,6 +77,7 @@ foreach name, options : {
   'broken-pod-below-partition': '--nodes 4 --seed 3191 --edits',
   'freed-room-taken-before-preemption': '--nodes 3 --seed 21910768210459 --duration 60 --queue',
   'shares-above-the-capacity': '--nodes 4 --seed 21910768220125 --duration 60 --queue',
+  'cron-run-created-twice': '--nodes 4 --seed 777007 --duration 150 --run-once --linger',
   'unused-place-skews-the-spread': '--nodes 4 --seed 25118428130032 --duration 30',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)

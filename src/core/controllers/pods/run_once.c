@@ -402,6 +402,14 @@ static struct contenders contenders_of(const struct reconcile_context *ctx,
 
 /* ---- The slots of a Job */
 
+/* Returns true if peers may not see that the local pod has used its permit. */
+static bool is_overwritten(const struct reconcile_context *ctx,
+                           const struct control_workload *workload, uint32_t ordinal)
+{
+    permit_auto_t permit = permit_read(ctx->view->store, workload, ordinal);
+    return !permit.is_used || (permit.is_stale && permit.holder == ctx->control->config.node);
+}
+
 /* Skips a slot whose pod simply runs, because reading a permit is expensive. */
 static void examine_job_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                              uint32_t ordinal)
@@ -409,7 +417,8 @@ static void examine_job_slot(const struct reconcile_context *ctx, struct control
     const struct contenders contenders = contenders_of(ctx, workload, ordinal);
     const struct pod_info *started = &contenders.started;
     if (!workload->once.slots[ordinal].is_closed || !started->present || started->awaited ||
-        contenders.waiting.present || has_verdict(ctx->view->store, workload, ordinal))
+        contenders.waiting.present || has_verdict(ctx->view->store, workload, ordinal) ||
+        (started->node == contenders.self && is_overwritten(ctx, workload, ordinal)))
         (void)reconcile_slot(ctx, workload, &contenders, ordinal);
 }
 

@@ -50,26 +50,51 @@ static bool is_superseded(const struct versions *versions, const struct permit_v
     return false;
 }
 
-/* Chooses the version with the highest `step`. The newest version can be wrong, because a restarted
- * node may repeat an old handover. */
-static struct permit choose_version(const struct versions *versions)
+/* Returns the version with the highest `step` that names this creator, or any if that is 0. The
+ * newest version can be wrong, because a restarted node may repeat an old handover. */
+static const struct permit_version *last_step(const struct versions *versions, uint64_t creator)
 {
-    struct permit permit = {.is_recorded = false};
+    const struct permit_version *last = NULL;
     for (size_t i = 0; i < versions->count; i++) {
-        const struct kube_permit *record = versions->items[i].record;
-        if (record->step <= permit.step || is_superseded(versions, &versions->items[i]))
-            continue;
-        json_decref(permit.status);
-        permit = (struct permit){.is_recorded = true,
-                                 .is_stale = i > 0,
-                                 .step = record->step,
-                                 .writer = versions->items[i].writer,
-                                 .creator = node_in(record->creator),
-                                 .holder = node_in(record->holder),
-                                 .next = node_in(record->next),
-                                 .status = slice_parse(record->status)};
-        permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
+        const struct permit_version *version = &versions->items[i];
+        if (version->record->step > (last != NULL ? last->record->step : 0) &&
+            (creator == 0 || node_in(version->record->creator) == creator) &&
+            !is_superseded(versions, version))
+            last = version;
     }
+    return last;
+}
+
+/* Both sides of a new partition can create a CronJob's Job, and each then counts its own steps. A
+ * permit that either has used stays used. */
+static const struct permit_version *choose_version(const struct versions *versions)
+{
+    const struct permit_version *chosen = last_step(versions, 0);
+    for (size_t i = 0; i < versions->count && chosen != NULL && chosen->record->pod[0] == '\0';
+         i++) {
+        const struct permit_version *version = &versions->items[i];
+        if (version->record->pod[0] != '\0' &&
+            version == last_step(versions, node_in(version->record->creator)))
+            chosen = version;
+    }
+    return chosen;
+}
+
+static struct permit permit_of(const struct versions *versions)
+{
+    const struct permit_version *version = choose_version(versions);
+    if (version == NULL)
+        return (struct permit){.is_recorded = false};
+    const struct kube_permit *record = version->record;
+    struct permit permit = {.is_recorded = true,
+                            .is_stale = version != versions->items,
+                            .step = record->step,
+                            .writer = version->writer,
+                            .creator = node_in(record->creator),
+                            .holder = node_in(record->holder),
+                            .next = node_in(record->next),
+                            .status = slice_parse(record->status)};
+    permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
     return permit;
 }
 
@@ -102,7 +127,7 @@ struct permit permit_read(const struct store *store, const struct control_worklo
         struct versions versions = {.items = NULL};
         (void)note_version(&versions, object);
         store_each_version(store, text, note_version, &versions);
-        permit = choose_version(&versions);
+        permit = permit_of(&versions);
         mem_free(versions.items);
     } else if (store_raw_object(store, text) == NULL) {
         permit.is_deleted = store_last_deletion(store, text) != 0;

@@ -595,6 +595,32 @@ START_TEST(a_cronjob_that_forbids_overlaps_or_retries_needs_a_majority)
 }
 END_TEST
 
+/* A partition begins just before the run is due, so that both sides create its Job. */
+START_TEST(a_run_that_was_created_twice_does_not_start_again)
+{
+    const size_t first = (size_t)_i, second = (first + 1) % 5;
+    start(5, false);
+    apply(0, "cronjobs.batch/default/c",
+          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '$', "
+          "concurrencyPolicy: Forbid, jobTemplate: {spec: {backoffLimit: 0, completions: 12, "
+          "parallelism: 12, template: {spec: {restartPolicy: Never, " CONTAINERS "}}}}}}",
+          "* * * * *");
+    cluster_run(&c, 59990 - cluster_now(&c, 0).wall_ms % 60000);
+    for (int is_cut = 1; is_cut >= 0; is_cut--) {
+        for (size_t i = 0; i < 5; i++) {
+            cluster_cut(&c, first, i, is_cut && i != second);
+            cluster_cut(&c, second, i, is_cut && i != first);
+        }
+        cluster_run(&c, 15000);
+    }
+    ck_assert_uint_eq(starts(), 12);
+    cluster_kill(&c, (first + 2) % 5);
+    cluster_kill(&c, (first + 3) % 5);
+    cluster_run(&c, 60000);
+    ck_assert_uint_eq(starts(), 12);
+}
+END_TEST
+
 /* ---- The phase of a Pod outlasts its assignment (docs/adr/0182) */
 
 static json_t *render_phase(void *context, const struct wire_assignment *state,
@@ -734,6 +760,7 @@ int main(void)
     tcase_add_test(tcase, a_suspended_job_resumes_without_a_failure);
     tcase_add_loop_test(tcase, a_resized_job_runs_its_indexes_without_a_failure, 0, 2);
     tcase_add_test(tcase, a_leaving_node_hands_over_the_permits_of_all_indexes);
+    tcase_add_loop_test(tcase, a_run_that_was_created_twice_does_not_start_again, 0, 5);
     tcase_add_loop_test(tcase, a_cronjob_that_forbids_overlaps_or_retries_needs_a_majority, 0, 2);
     tcase_add_test(tcase, a_pod_is_running_while_it_fails_over);
     tcase_add_loop_test(tcase, a_finished_pod_does_not_run_again_without_its_node, 0, 2);
