@@ -5,6 +5,37 @@
 _frontends() { pods "$1" "[.items[] | select(ready) | image | ltrimstr(\"shoal.example/\")] | sort | join(\" \")"; }
 _frontends_are() { [[ $(_frontends "$1") == "$2" ]]; }
 
+case_a_pod_that_ignores_sigterm_is_replaced_before_it_ends() {
+    local old live='[.items[] | select(ready and (.metadata.deletionTimestamp | not)).metadata.name] | join(" ")' new
+    given_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: ReplicaSet
+metadata: {name: slow}
+spec:
+  selector: {matchLabels: {app: slow}}
+  template:
+    metadata: {labels: {app: slow}}
+    spec:
+      nodeSelector: {kubernetes.io/hostname: m2}
+      terminationGracePeriodSeconds: 300
+      containers:
+      - {name: c, image: 'shoal.example/busybox:1', command: [sh, -c, 'trap "" TERM; hostname; until [ -e /end ]; do sleep 0.2; done']}
+YAML
+    expect_soon 20 "its pod" eval 'old=$(pods m1 "$live") && [[ $old && $(machine_exec m1 shoal logs "$old") ]]'
+    machine_exec m1 shoal delete pod "$old" --wait=false
+    expect_soon 20 "a replacement" eval 'new=$(pods m1 "$live") && [[ $new && $new != "$old" ]]'
+    # The agent adopts both pods of the slot, and can tell them apart.
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+    expect_soon 20 "each has its own log" eval '[[ $(machine_exec m2 shoal logs "$old") == "$old" && $(machine_exec m2 shoal logs "$new") == "$new" ]]'
+    machine_exec m2 shoal exec "$old" -- sh -c 'touch /end' || true # The container may end first.
+    expect_soon 20 "only the replacement remains" eval '[[ $(pods m1 ".items[].metadata.name") == "$new" && $(pods m1 "$live") == "$new" ]]'
+    machine_exec m1 shoal delete replicaset slow --wait=false
+    machine_exec m2 shoal exec "$new" -- sh -c 'touch /end' || true
+    then_clean
+}
+
 case_a_replicaset_changes_only_pods_that_are_made_later() {
     local before manifest node
     given_cluster

@@ -37,15 +37,24 @@ static bool is_in_the_way(const struct control_workload *workload, const struct 
     return is_moved ? !workload_may_overlap(workload) : !action->surges;
 }
 
-/* Returns true if the slot's pods terminate so slowly that a new one should start beside them. It
- * must not open the data that they are still writing. */
+/* Returns true if a replacement may need what the terminating pod still has: its data, its room on
+ * a fixed node, a port that it did not declare, or its device on the node that has the model. */
+static bool inherits_resources(const struct control_workload *workload)
+{
+    const struct model_workload *spec = workload->spec;
+    return spec->persists_data || spec->node_name[0] != '\0' ||
+           (spec->host_network && spec->host_ports_count == 0) ||
+           (workload->has_devices && spec->sources_count > 0);
+}
+
+/* Returns true if the slot's pods terminate so slowly that a new one should start beside them. */
 static bool terminates_slowly(const struct reconcile_context *ctx,
                               struct control_workload *workload,
                               const struct slot_assignments *slot)
 {
     const struct instant now = ctx->view->now;
     wall_ms_t since_wall_ms = 0;
-    if (slot->running > 0 || !workload_may_overlap(workload) || workload->spec->persists_data)
+    if (slot->running > 0 || !workload_may_overlap(workload) || inherits_resources(workload))
         return false;
     for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next) {
         const struct wire_assignment *assignment =

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -94,6 +95,7 @@ static void setup(void)
     c.restores = read_disk;
     for (size_t i = 0; i < PEERS; i++) {
         c.peers[i].cordoned = i > 0;
+        c.peers[i].has_gpu = true;
         cluster_start(&c, i);
     }
     cluster_agree(&c, 10000);
@@ -326,17 +328,26 @@ START_TEST(a_taint_keeps_a_daemon_whose_replacement_is_pending)
 }
 END_TEST
 
+static const struct {
+    const char *fields, *pod;
+} terminations[] = {
+    {"", ""},
+    {"'strategy':{'type':'Recreate'},", ""},
+    {"", "'volumes':[{'name':'d','hostPath':{'path':'/d'}}],'initContainers':[{'name':'i',"
+         "'image':'i','volumeMounts':[{'name':'d','mountPath':'/d'}]}],"},
+    {"", "'hostNetwork':true,"},
+    {"", "'volumes':[{'name':'m','csi':{'driver':'source.shoal.dev','volumeAttributes':{'url':"
+         "'hf://a/b'}}}],'initContainers':[{'name':'i','image':'i','resources':{'limits':"
+         "{'example.com/gpu':'1'}}}],"},
+};
+
 START_TEST(a_pod_that_terminates_slowly_is_replaced_unless_both_must_not_run)
 {
     const char *key = "deployments.apps/default/w";
     char pod_key[256];
     put(BLOCKER, "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'blocker',"
                  "'namespace':'other'}," SPEC("") "}");
-    put_workload(
-        key, "Deployment", _i == 1 ? "'strategy':{'type':'Recreate'}," : "",
-        _i == 2 ? "'volumes':[{'name':'d','hostPath':{'path':'/d'}}],'initContainers':[{'name':'i',"
-                  "'image':'i','volumeMounts':[{'name':'d','mountPath':'/d'}]}],"
-                : "");
+    put_workload(key, "Deployment", terminations[_i].fields, terminations[_i].pod);
     TEXT_FORMAT(pod_key, "%s", stored_pod().key);
     open_node(1, false);
     open_node(2, false);
@@ -351,6 +362,21 @@ START_TEST(a_pod_that_terminates_slowly_is_replaced_unless_both_must_not_run)
     c.pods_linger = false;
     run(15000);
     ck_assert_uint_eq(c.peers[1].pods_started + c.peers[2].pods_started, 2);
+}
+END_TEST
+
+START_TEST(a_replacement_with_a_node_name_does_not_fail_beside_the_terminating_pod)
+{
+    char pod_key[256];
+    put_workload("deployments.apps/default/w", "Deployment", "", "'nodeName':'p0',");
+    const struct bytes name =
+        core_assignment_of_pod(c.peers[0].core, c.peers[0].pods[0].uid)->pod_name;
+    TEXT_FORMAT(pod_key, "pods/default/%.*s", (int)name.size_bytes, name.data);
+    c.pods_linger = true;
+    cluster_write(&c, 0, CORE_DELETE, pod_key, "", CORE_ACK_LOCAL, 0);
+    run(10000);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        ck_assert_int_eq(assignment->state, WIRE_ASSIGNMENT_STATE_STOPPING);
 }
 END_TEST
 
@@ -411,9 +437,10 @@ int main(void)
     tcase_add_test(tcase, a_resumed_job_prefers_a_node_that_never_saw_its_pods);
     tcase_add_test(tcase, a_pending_pod_does_not_keep_a_privilege_that_an_edit_removes);
     tcase_add_loop_test(tcase, a_pod_that_terminates_slowly_is_replaced_unless_both_must_not_run, 0,
-                        3);
+                        ARRAY_LENGTH(terminations));
     tcase_add_test(tcase,
                    an_updated_pod_that_terminates_slowly_does_not_return_to_the_old_template);
+    tcase_add_test(tcase, a_replacement_with_a_node_name_does_not_fail_beside_the_terminating_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
