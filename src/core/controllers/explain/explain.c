@@ -273,6 +273,7 @@ static json_t *list_slots(const struct reconcile_context *ctx,
     json_t *slots = json_array();
     MEM_AUTO struct slot_action *actions = controller_actions(workload->controller, view, NULL);
     if (view->misplaced_unavailable_count > 0 && !view->spec->strategy.on_delete &&
+        model_int_or_percent_resolve(view->spec->strategy.surge, view->slots_count, true) == 0 &&
         view->pods.updated < view->pods.active)
         json_array_append_new(
             slots,

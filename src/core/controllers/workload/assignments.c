@@ -153,7 +153,8 @@ static void count_misplaced_pending(const struct control *control,
         bool is_alone = true;
         STORE_BRIEFS_FOREACH (other, collection->world->store,
                               .workload_uid = collection->workload->uid)
-            is_alone &= other->node != node || other->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+            is_alone &= other->node != node || other->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+                        slot_is_released(collection->workload, other->state);
         view->misplaced_count += is_alone;
         view->misplaced_unavailable_count +=
             is_alone && pod->mirror.template_hash == view->spec->template_hash;
