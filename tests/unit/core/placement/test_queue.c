@@ -146,6 +146,17 @@ START_TEST(services_count_toward_the_share_but_the_first_job_is_free)
 }
 END_TEST
 
+/* The pods of lost nodes count until their slots are released. */
+START_TEST(shares_above_the_capacity_still_differ)
+{
+    set(0, (struct job){"a", 1, .running = 3 * NODES_COUNT * GPUS});
+    set(1, (struct job){"b", 1, .running = 2 * NODES_COUNT * GPUS});
+    submit(2, "a", 1);
+    submit(3, "b", 1);
+    ck_assert_str_eq(order(), "32");
+}
+END_TEST
+
 START_TEST(the_pods_of_two_sweeps_alternate)
 {
     set(1, (struct job){"a", 1, .waiting = 100});
@@ -320,6 +331,7 @@ int main(void)
     tcase_set_timeout(tests, 60);
     tcase_add_test(tests, priority_comes_before_lost_replicas_shares_and_age);
     tcase_add_test(tests, services_count_toward_the_share_but_the_first_job_is_free);
+    tcase_add_test(tests, shares_above_the_capacity_still_differ);
     tcase_add_test(tests, the_pods_of_two_sweeps_alternate);
     tcase_add_test(tests, a_free_place_wakes_one_job_and_its_cost_ignores_the_others);
     tcase_add_test(tests, devices_go_to_the_fullest_node);
