@@ -178,6 +178,7 @@ static bool advance(const struct reconcile_context *ctx, struct control_workload
          run_ignores_failure(
              workload, store_assignment(ctx->view->store, permit->holder, permit->pod_uid)))) {
         permit->is_used = false;
+        permit->step |= PERMIT_ROUND_STEPS - 1;
         return true;
     }
     if (permit->is_used) {
@@ -210,11 +211,12 @@ static void reconcile_as_holder(const struct reconcile_context *ctx,
     }
 }
 
-/* Writes this node's handover again after an older step has overwritten it. The new holder may
- * never have received it, because nodes exchange only current versions. The step stays the same,
- * so that whatever the new holder has written since then still wins. */
-static void repeat_handover(const struct reconcile_context *ctx, struct control_workload *workload,
-                            struct permit *permit)
+/* Writes a step again after an older one has overwritten it: this node's handover, or the use of
+ * the permit by a node that is gone. Some peers may never have received it, because nodes exchange
+ * only current versions. The step stays the same, so that whatever the holder has written since
+ * still wins. */
+static void repeat_step(const struct reconcile_context *ctx, struct control_workload *workload,
+                        struct permit *permit)
 {
     permit->step--;
     (void)permit_write(ctx, workload, permit);
@@ -340,8 +342,9 @@ static void advance_permit(const struct reconcile_context *ctx, struct control_w
         adopt(ctx, workload, started, permit);
     else if (permit->holder == contenders->self)
         reconcile_as_holder(ctx, workload, contenders, permit);
-    else if (permit->is_stale && permit->writer == contenders->self)
-        repeat_handover(ctx, workload, permit);
+    else if ((permit->is_stale && permit->writer == contenders->self) ||
+             (permit->is_forked && permit->is_used && member_of(ctx->view, permit->holder) == NULL))
+        repeat_step(ctx, workload, permit);
     else if (permit->status == NULL)
         watch_holder(ctx, workload, started, permit);
 }
@@ -407,10 +410,11 @@ static bool is_overwritten(const struct reconcile_context *ctx,
                            const struct control_workload *workload, uint32_t ordinal)
 {
     permit_auto_t permit = permit_read(ctx->view->store, workload, ordinal);
+    ctx->control->run_bytes += PERMIT_BYTES;
     return !permit.is_used || (permit.is_stale && permit.holder == ctx->control->config.node);
 }
 
-/* Skips a slot whose pod simply runs, because reading a permit is expensive. */
+/* Reading a permit is expensive, so only the pod's own node does that while it simply runs. */
 static void examine_job_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                              uint32_t ordinal)
 {

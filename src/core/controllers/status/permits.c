@@ -66,7 +66,7 @@ static const struct permit_version *last_step(const struct versions *versions, u
 }
 
 /* Both sides of a new partition can create a CronJob's Job, and each then counts its own steps. A
- * permit that either has used stays used. */
+ * permit that either has used stays used for the round. */
 static const struct permit_version *choose_version(const struct versions *versions)
 {
     const struct permit_version *chosen = last_step(versions, 0);
@@ -74,6 +74,8 @@ static const struct permit_version *choose_version(const struct versions *versio
          i++) {
         const struct permit_version *version = &versions->items[i];
         if (version->record->pod[0] != '\0' &&
+            version->record->step / PERMIT_ROUND_STEPS ==
+                chosen->record->step / PERMIT_ROUND_STEPS &&
             version == last_step(versions, node_in(version->record->creator)))
             chosen = version;
     }
@@ -94,6 +96,7 @@ static struct permit permit_of(const struct versions *versions)
                             .holder = node_in(record->holder),
                             .next = node_in(record->next),
                             .status = slice_parse(record->status)};
+    permit.is_forked = permit.creator != node_in(versions->items[0].record->creator);
     permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
     return permit;
 }

@@ -16,11 +16,15 @@
 struct reconcile_context;
 struct control_workload;
 
+/* Returning a used permit begins a new round: its step advances to the next multiple of this. */
+#define PERMIT_ROUND_STEPS 4096
+
 struct permit {
     uint32_t ordinal;
     uint64_t creator; /* The first holder of all permits of the workload. */
     bool is_recorded; /* A permit object exists. If not, the Pod's creator holds the permit. */
     bool is_stale;    /* A delayed older write has overwritten the newest permit. */
+    bool is_forked;   /* That write names another creator. */
     bool is_deleted;  /* The Pod was deleted, but its tombstone has not arrived. */
     uint64_t step;    /* Increases with each write. */
     uint64_t writer;  /* The node that wrote this step: the holder, or the one before it. */

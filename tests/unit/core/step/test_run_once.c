@@ -595,10 +595,11 @@ START_TEST(a_cronjob_that_forbids_overlaps_or_retries_needs_a_majority)
 }
 END_TEST
 
-/* A partition begins just before the run is due, so that both sides create its Job. */
+/* A partition begins just before the run is due, so that both sides create its Job. A node that
+ * runs some of its pods then fails, before or after the partition ends. */
 START_TEST(a_run_that_was_created_twice_does_not_start_again)
 {
-    const size_t first = (size_t)_i, second = (first + 1) % 5;
+    const size_t first = (size_t)_i % 5, second = (first + 1) % 5;
     start(5, false);
     apply(0, "cronjobs.batch/default/c",
           "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '$', "
@@ -612,10 +613,9 @@ START_TEST(a_run_that_was_created_twice_does_not_start_again)
             cluster_cut(&c, second, i, is_cut && i != first);
         }
         cluster_run(&c, 15000);
+        if (is_cut == _i / 5)
+            cluster_kill(&c, (first + 2) % 5);
     }
-    ck_assert_uint_eq(starts(), 12);
-    cluster_kill(&c, (first + 2) % 5);
-    cluster_kill(&c, (first + 3) % 5);
     cluster_run(&c, 60000);
     ck_assert_uint_eq(starts(), 12);
 }
@@ -760,7 +760,7 @@ int main(void)
     tcase_add_test(tcase, a_suspended_job_resumes_without_a_failure);
     tcase_add_loop_test(tcase, a_resized_job_runs_its_indexes_without_a_failure, 0, 2);
     tcase_add_test(tcase, a_leaving_node_hands_over_the_permits_of_all_indexes);
-    tcase_add_loop_test(tcase, a_run_that_was_created_twice_does_not_start_again, 0, 5);
+    tcase_add_loop_test(tcase, a_run_that_was_created_twice_does_not_start_again, 0, 10);
     tcase_add_loop_test(tcase, a_cronjob_that_forbids_overlaps_or_retries_needs_a_majority, 0, 2);
     tcase_add_test(tcase, a_pod_is_running_while_it_fails_over);
     tcase_add_loop_test(tcase, a_finished_pod_does_not_run_again_without_its_node, 0, 2);
