@@ -45,7 +45,7 @@ static void check_object(const struct model_object *object)
 {
     struct bytes bytes = {(const uint8_t *)object->canonical, object->size_bytes};
     expect_same(object->canonical, object->size_bytes, object);
-    ASSERT(object->key.kind == MODEL_KIND_NAMESPACE || decode(bytes));
+    ASSERT(decode(bytes) || !model_kind_is_workload(model_kind_info(object->key.kind)));
     struct model_issues issues = {.items = NULL};
     const struct model_pod_security strictest = {.level = MODEL_POD_SECURITY_RESTRICTED,
                                                  .minor = UINT32_MAX};
