@@ -244,7 +244,8 @@ static void put_assignment(const struct game *game, struct dice *dice, struct bu
     assignment.state = (enum wire_assignment_state)roll(dice, 8);
     assignment.ready = assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && roll(dice, 2);
     assignment.created_wall_ms = START_MS + roll(dice, 4);
-    assignment.workload_key = text_of(roll(dice, 4) ? WEB_KEY : "nonsense");
+    static const char *const keys[] = {"nonsense", POD_KEY, WEB_KEY, WEB_KEY};
+    assignment.workload_key = text_of(keys[roll(dice, 4)]);
     assignment.pod_name = text_of("web-x");
     assignment.rank = roll(dice, 3);
     wire_put_assignment(payload, &assignment);

@@ -97,7 +97,10 @@ void control_assignment_received(struct control *control, const struct wire_assi
     if (!runs_to_completion && workload_find(control, assignment->slot.workload_uid) == NULL) {
         MEM_AUTO char *key = mem_strndup((const char *)assignment->workload_key.data,
                                          assignment->workload_key.size_bytes);
-        (void)workload_ensure(control, assignment->slot.workload_uid, key);
+        struct model_key parsed;
+        if (model_key_parse(key,
+                            &parsed)) /* The workload keeps this key when its object arrives. */
+            (void)workload_ensure(control, assignment->slot.workload_uid, key);
     }
     lease_stops_observe(control, assignment);
     if (runs_to_completion) /* For its mirror. */
