@@ -208,6 +208,8 @@ static void add_entries(struct mutation *mutation, const struct model_schema_fie
 static void add_field(struct mutation *mutation, const struct model_schema_object *schema,
                       json_t *object)
 {
+    if (schema->fields_count == 0)
+        return;
     const struct model_schema_field *field = &schema->fields[below(mutation, schema->fields_count)];
     for (int tries = 0; tries < 2 && (field->support != MODEL_SUPPORTED ||
                                       json_object_get(object, field->name) != NULL);

@@ -8,6 +8,7 @@
  * sends the rest of the step, and an uppercase one closes the connection. The connection to the
  * coordinator of "/limited" gets a letter too, and so does one from another proxy, which "~+"
  * opens. */
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -236,8 +237,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     set_limit(1);
     while (ends_count < CLIENTS_COUNT) {
         const int fd = socket(AF_INET, SOCK_STREAM, 0);
-        ASSERT(fd >= 0 && connect(fd, (struct sockaddr *)&servers[PROXY].address,
-                                  sizeof(servers[PROXY].address)) == 0);
+        while (connect(fd, (struct sockaddr *)&servers[PROXY].address,
+                       sizeof(servers[PROXY].address)) < 0)
+            ASSERT(errno == EINTR); /* libFuzzer has a timer. */
         add_end(fd, PROXY);
     }
     for (size_t at = 0, count = 0; at + 2 <= size_bytes && count < STEPS_MAX; count++) {
