@@ -1,7 +1,7 @@
 /* Fuzzes a complete core with gossip packets. Known members, unknown nodes and the node's own ID
  * send arbitrary datagrams and stream messages, interleaved with timers, user writes and pod
  * reports. Checks that all invariants hold after every step, that all output decodes and fits, that
- * the deadline is always in the future, and that the same input produces the same effects.
+ * timers do not keep the core busy, and that the same input produces the same effects.
  *
  * The input is an options byte followed by steps: an operation byte, a choice byte, a two-byte
  * big-endian size, and that many bytes. */
@@ -124,8 +124,10 @@ static void pass_time(struct game *game, uint64_t ms)
             game->now.wall_ms += deadline_boot_ms - game->now.boot_ms;
             game->now.boot_ms = deadline_boot_ms;
         }
-        step(game, &(struct event){.kind = EVENT_TIMER});
-        ASSERT(core_deadline(game->core) > game->now.boot_ms);
+        for (int steps = 0; core_deadline(game->core) <= game->now.boot_ms; steps++) {
+            ASSERT(steps < 3); /* One controller's write can make another due at once. */
+            step(game, &(struct event){.kind = EVENT_TIMER});
+        }
     }
     if (until_boot_ms > game->now.boot_ms) {
         game->now.wall_ms += until_boot_ms - game->now.boot_ms;
