@@ -98,8 +98,8 @@ void control_assignment_received(struct control *control, const struct wire_assi
         MEM_AUTO char *key = mem_strndup((const char *)assignment->workload_key.data,
                                          assignment->workload_key.size_bytes);
         struct model_key parsed;
-        if (model_key_parse(key,
-                            &parsed)) /* The workload keeps this key when its object arrives. */
+        /* The workload keeps this key when its object arrives. */
+        if (model_key_parse(key, &parsed))
             (void)workload_ensure(control, assignment->slot.workload_uid, key);
     }
     lease_stops_observe(control, assignment);

@@ -162,7 +162,8 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     candidates->members = MEM_NEW_ARRAY(uint32_t, ctx->view->members_count + 1);
     add_members(ctx->view, spec, false, candidates);
     candidates->preferred_count = candidates->count;
-    add_members(ctx->view, spec, true, candidates);
+    if (candidates->count < ctx->view->members_count)
+        add_members(ctx->view, spec, true, candidates);
     count_copies(ctx->view->store, spec, candidates);
     STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
         count_replica(&replicas, assignment);

@@ -118,6 +118,18 @@ static struct place_seeker seeker_of(const struct control_workload *workload,
                                  &spec->requests, spec->claims_count > 0};
 }
 
+bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_workload *workload,
+                      const struct model_workload *spec, uint32_t ordinal,
+                      const struct preferences *list, size_t count)
+{
+    const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
+    ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
+    for (size_t i = 0; count > 0 && i + count <= list->count; i++)
+        count -=
+            place_queue_room(ctx->control->queue, &seeker, list->nodes[i].node).places_count > 0;
+    return count == 0;
+}
+
 struct place_room room_on_node(const struct control *control, const struct control_view *view,
                                const struct control_workload *workload,
                                const struct model_workload *spec, uint32_t ordinal, uint64_t node)

@@ -116,20 +116,13 @@ static void describe_gang(struct queue_pass *pass, const struct affinity *affini
 static bool has_ample_room(const struct queue_pass *pass, const struct model_workload *spec,
                            uint32_t ordinal, const struct preferences *list)
 {
-    const struct reconcile_context *ctx = pass->ctx;
     const struct control_workload *workload = pass->workload;
-    size_t missing_count = SPARE_NODES + workload->vacancies_count;
+    const size_t count = SPARE_NODES + workload->vacancies_count;
     /* The plan below lacks the workload. One that has waited could lose its ticket in it. */
-    if (place_is_batch(spec) || spec->requests.extended_count > 0 || list->count < missing_count ||
+    if (place_is_batch(spec) || spec->requests.extended_count > 0 || list->count < count ||
         place_account_has_waited(workload->account))
         return false;
-    ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
-    for (size_t i = 0; missing_count > 0 && i + missing_count <= list->count; i++) {
-        const struct place_room room =
-            room_on_node(ctx->control, ctx->view, workload, spec, ordinal, list->nodes[i].node);
-        missing_count -= room.places_count > 0;
-    }
-    return missing_count == 0;
+    return room_is_on_nodes(pass->ctx, workload, spec, ordinal, list, count);
 }
 
 /* Returns the entry of the current group, or 0 if its pods need none or no node may run them. */
