@@ -399,6 +399,8 @@ const char *core_member_status_name(enum core_member_status status);
 
 #define CORE_ACCUSERS_MAX 8
 
+/* What the member table has about a node. Many loops read all members, so whatever needs a search
+ * for a live one belongs in `core_member_details`. */
 struct core_member {
     uint64_t node;
     const struct wire_member *record; /* Never NULL. Includes the generation and incarnation. */
@@ -406,20 +408,20 @@ struct core_member {
     bool self;
     bool evictable; /* Other nodes may take over the member's pods. */
     bool banned;
-    bool superseded; /* An earlier identity of a reinstalled node, not a node of its own. */
-    bool removed;    /* An operator has removed the member, so it counts as having left. */
-    /* The member is the Node with its name. At most one member of each name is listed, and none
-     * that is banned, removed or superseded. */
-    bool listed;
-    bool assignments_complete;
-    boot_ms_t since_boot_ms;      /* When the member entered this status. */
+    bool superseded;         /* An earlier identity of a reinstalled node, not a node of its own. */
+    bool removed;            /* An operator has removed the member, so it counts as having left. */
+    boot_ms_t since_boot_ms; /* When the member entered this status. */
     boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */
     uint32_t rtt_us;              /* Smoothed; 0 if unknown. */
-    bool name_shared;             /* Another live member has the same name. */
     /* The nodes that suspect this member. Set while it is suspect, and for a time after it is
      * declared dead. */
     uint64_t accusers[CORE_ACCUSERS_MAX];
     size_t accusers_count;
+};
+
+struct core_member_details {
+    bool name_shared; /* Another live member has the same name. */
+    bool assignments_complete;
     const struct wire_resources *allocated; /* NULL until known. */
     struct bytes pressure; /* Why the member accepts no new pods; empty if it accepts them. */
     /* Why the member's pods cannot reach other nodes; empty if they can. */
@@ -449,9 +451,16 @@ struct core_members_walk {
 };
 const struct core_member *core_next_member(struct core_members_walk *walk);
 
+/* Returns this node's ID. */
+uint64_t core_self(const struct core *core);
 /* Returns false if the node is unknown. */
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
-/* Returns only its `record`, which is much cheaper; or NULL. */
+/* Decodes the node's status. The result is empty if the node is unknown. */
+struct core_member_details core_member_details(const struct core *core, uint64_t node);
+/* Returns true if the member is the Node with its name. At most one member of each name is listed,
+ * and none that is banned, removed or superseded. O(log n). */
+bool core_member_is_listed(const struct core *core, const struct core_member *member);
+/* Returns the member's `record`, or NULL. */
 const struct wire_member *core_member_record(const struct core *core, uint64_t node);
 /* Returns true if all members support this wire schema version. Dead members count; those that left
  * or are too old to return do not. Use it to keep a feature off until all agents understand it.

@@ -156,8 +156,7 @@ static void check_incompatible_peer(struct agent *agent)
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    struct core_member self;
-    bool shares_name = core_member(agent->core, agent->identity.id, &self) && self.name_shared;
+    bool shares_name = core_member_details(agent->core, agent->identity.id).name_shared;
     agent_problem(agent, "DuplicateName", PROBLEM_ERROR,
                   shares_name ? "another live node has the same name; restart one of them with "
                                 "another --name"

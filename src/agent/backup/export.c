@@ -209,7 +209,7 @@ static void read_slice(void *owner, void *argument)
         if (!add_stored(slice, object))
             return;
     CORE_MEMBERS_FOREACH (member, agent->core)
-        if (member->listed && member->status != CORE_MEMBER_LEFT)
+        if (core_member_is_listed(agent->core, member) && member->status != CORE_MEMBER_LEFT)
             add_entry(slice, json_object(), MODEL_ENTRY_NODE, member->record->name,
                       labels_describe(member->record));
 }

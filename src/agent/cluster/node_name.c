@@ -139,8 +139,9 @@ void node_name_check(struct agent *agent)
     if (!string_equal(agent->cluster->first_name, agent->name))
         return;
     CORE_MEMBERS_FOREACH (member, agent->core) {
-        if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
-            !bytes_equal_string(first_name_of(member->record), agent->name))
+        if (bytes_equal_string(member->record->name, agent->name) ||
+            !bytes_equal_string(first_name_of(member->record), agent->name) ||
+            !core_member_is_listed(agent->core, member))
             continue;
         TEXT_FORMAT(agent->cluster->first_name, "%016" PRIx64, agent->identity.id);
         break;

@@ -174,10 +174,9 @@ static bool has_route_outside(void)
 /* Reports external connectivity, which is inferred from the pods' own traffic. */
 static json_t *external_to_json(const struct agent *agent, const struct firewall_survey *firewalls)
 {
-    struct core_member self;
+    const struct core_member_details self = core_member_details(agent->core, agent->identity.id);
     json_t *json = json_pack("{s:s, s:s}", "what", "external", "to", "external networks");
-    if (core_member(agent->core, agent->identity.id, &self) &&
-        self.network_problem.size_bytes > 0) {
+    if (self.network_problem.size_bytes > 0) {
         json_object_set_new(
             json, "error",
             json_stringn((const char *)self.network_problem.data, self.network_problem.size_bytes));

@@ -91,12 +91,13 @@ static void add_affected(struct affected *affected, const struct core_member *me
 }
 
 /* Returns true if the member cannot respond to probes, and reports that itself. */
-static bool explains_its_silence(const struct core_member *member)
+static bool explains_its_silence(const struct core *core, const struct core_member *member)
 {
-    for (size_t i = 0; i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, REASON_FORWARDING))
+    const struct core_member_details details = core_member_details(core, member->node);
+    for (size_t i = 0; i < details.problems_count; i++)
+        if (bytes_equal_string(details.problems[i].reason, REASON_FORWARDING))
             return true;
-    return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+    return bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
 static struct peer_findings examine_peers(const struct agent *agent)
@@ -105,7 +106,7 @@ static struct peer_findings examine_peers(const struct agent *agent)
     CORE_MEMBERS_FOREACH (member, agent->core) {
         struct podnet_paths paths;
         if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(agent, member, &paths) ||
-            !paths.has_route || explains_its_silence(member))
+            !paths.has_route || explains_its_silence(agent->core, member))
             continue;
         const enum podnet_path path = podnet_chosen_path(&paths);
         if (path == PODNET_PATH_NONE)

@@ -30,6 +30,7 @@ static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_
 
 static void add_member(struct api *api, json_t *items, const struct core_member *member)
 {
+    const struct core_member_details details = core_member_details(api->host.core, member->node);
     struct address address = {.port = 1};
     char text[ADDRESS_TEXT_BYTES_MAX] = "";
     boot_ms_t now_boot_ms = api_now(api).boot_ms;
@@ -49,17 +50,17 @@ static void add_member(struct api *api, json_t *items, const struct core_member 
         "incarnation", (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
         "inStateForMs", (json_int_t)(now_boot_ms - member->since_boot_ms), "accusers", accusers,
         "software", present_text(member->record->software), "assignmentsComplete",
-        (int)member->assignments_complete);
+        (int)details.assignments_complete);
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
-    add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
-    add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
+    add_ago(json, "digestEqualMsAgo", now_boot_ms, details.digest_equal_boot_ms);
+    add_ago(json, "digestDiffersMsAgo", now_boot_ms, details.digest_differs_boot_ms);
     wall_ms_t now_wall_ms = api_now(api).wall_ms;
-    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* `records_seq` is an HLC timestamp. */
+    wall_ms_t newest_wall_ms = details.records_seq >> 16; /* `records_seq` is an HLC timestamp. */
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",
                 now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);
     json_object_set_new(json, "evictable", json_boolean(member->evictable));
-    if (member->name_shared)
+    if (details.name_shared)
         json_object_set_new(json, "nameShared", json_true());
     json_array_append_new(items, json);
 }

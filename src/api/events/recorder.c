@@ -148,9 +148,10 @@ static bool is_witness(struct api *api, uint64_t node)
     const uint64_t self = relay_self(api);
     size_t between_count = 0; /* Live members with IDs between the two, wrapping around. */
     CORE_MEMBERS_FOREACH (member, api->host.core)
-        if (member->status == CORE_MEMBER_ALIVE && member->node - node < self - node)
-            between_count++;
-    return between_count < WITNESSES_COUNT;
+        if (member->status == CORE_MEMBER_ALIVE && member->node - node < self - node &&
+            ++between_count == WITNESSES_COUNT)
+            return false;
+    return true;
 }
 
 static void emit_member(struct api *api, const struct core_member *member, bool warning,

@@ -102,13 +102,14 @@ static json_t *time_of(struct instant now, boot_ms_t boot_ms)
  * publishes that it is not synchronized only after a delay, but knows of it at once. */
 static struct wire_problem why_not_ready(const struct core *core, const struct core_member *member)
 {
+    const struct core_member_details details = core_member_details(core, member->node);
     if (member->self && !core_has_synchronized(core))
         return (struct wire_problem){.reason = bytes_of_string(CORE_PROBLEM_UNSYNCHRONIZED),
                                      .message = bytes_of_string(core_unsynchronized_message(core))};
-    for (size_t i = 0; member->status == CORE_MEMBER_ALIVE && i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED) ||
-            node_fault_of(member->problems[i].reason) != NODE_HEALTHY)
-            return member->problems[i];
+    for (size_t i = 0; member->status == CORE_MEMBER_ALIVE && i < details.problems_count; i++)
+        if (bytes_equal_string(details.problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED) ||
+            node_fault_of(details.problems[i].reason) != NODE_HEALTHY)
+            return details.problems[i];
     return (struct wire_problem){.warning = false};
 }
 
@@ -131,19 +132,20 @@ static json_t *ready_condition(const struct core *core, const struct core_member
 static json_t *conditions(const struct core *core, const struct core_member *member,
                           struct instant now)
 {
+    const struct core_member_details details = core_member_details(core, member->node);
     json_t *ready = ready_condition(core, member, now);
-    bool is_safe = bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
-    json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
-                           : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
+    bool is_safe = bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
+    json_t *disk = is_safe ? condition("SafeMode", details.pressure, "AgentInSafeMode", "", ready)
+                           : condition("DiskPressure", details.pressure, "NodeHasDiskPressure",
                                        "NodeHasNoDiskPressure", ready);
-    json_t *network = condition("NetworkUnavailable", member->network_problem,
+    json_t *network = condition("NetworkUnavailable", details.network_problem,
                                 "PodNetworkUnreachable", "PodNetworkReachable", ready);
     json_t *overlap =
-        condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
+        condition("RouteOverlap", details.overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
     json_t *list = json_pack("[o, o, o, o]", ready, disk, network, overlap);
     struct bytes low_memory = {.data = NULL};
-    for (size_t i = 0; i < member->problems_count; i++) {
-        const struct wire_problem *problem = &member->problems[i];
+    for (size_t i = 0; i < details.problems_count; i++) {
+        const struct wire_problem *problem = &details.problems[i];
         if (bytes_equal_string(problem->reason, MODEL_CONDITION_MEMORY_PRESSURE)) {
             low_memory = problem->message;
             continue;
@@ -163,11 +165,12 @@ static json_t *conditions(const struct core *core, const struct core_member *mem
  * status is what this node observes, so every node shows it under a version of its own. */
 static json_t *revision_of(struct api *api, const struct core_member *member)
 {
+    const struct core_member_details details = core_member_details(api->host.core, member->node);
     struct instant now = api_now(api);
     uint64_t since = (now.wall_ms - (now.boot_ms - member->since_boot_ms)) << 16;
     return revision_of_variant(
-        member->records_seq > since ? member->records_seq : since,
-        hash64(api->host.node_name, strlen(api->host.node_name), (uint16_t)member->records_seq));
+        details.records_seq > since ? details.records_seq : since,
+        hash64(api->host.node_name, strlen(api->host.node_name), (uint16_t)details.records_seq));
 }
 
 /* Builds status.nodeInfo. The architecture comes from a label, which users may have removed. */
@@ -192,6 +195,7 @@ static json_t *node_features(const struct wire_member *record)
 
 json_t *nodes_present(struct api *api, const struct core_member *member)
 {
+    const struct core_member_details details = core_member_details(api->host.core, member->node);
     const struct wire_member *record = member->record;
     char address_text[ADDRESS_TEXT_BYTES_MAX];
     char id[17];
@@ -216,8 +220,8 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
     json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
                             core_member_status_name(member->status), "self", (int)member->self,
                             "forMs", (json_int_t)for_ms);
-    if (member->allocated != NULL)
-        json_object_set_new(own, "allocated", resources(member->allocated));
+    if (details.allocated != NULL)
+        json_object_set_new(own, "allocated", resources(details.allocated));
     json_object_set_new(status, "shoal", own);
     json_t *node = json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion",
                              "v1", "kind", "Node", "metadata", "name", present_text(record->name),
@@ -237,7 +241,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 {
     const uint64_t after = strtoull(cursor->after, NULL, 10);
     CORE_MEMBERS_FOREACH (member, api->host.core) {
-        if (!member->listed || member->node <= after)
+        if (member->node <= after || !core_member_is_listed(api->host.core, member))
             continue;
         if (!add(context, nodes_present(api, member)))
             return false;
@@ -249,7 +253,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name)
 {
     CORE_MEMBERS_FOREACH (member, api->host.core, .name = name)
-        if (member->listed)
+        if (core_member_is_listed(api->host.core, member))
             return nodes_present(api, member);
     return NULL;
 }

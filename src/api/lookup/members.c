@@ -6,10 +6,7 @@
 
 uint64_t relay_self(struct api *api)
 {
-    CORE_MEMBERS_FOREACH (member, api->host.core)
-        if (member->self)
-            return member->node;
-    return 0;
+    return core_self(api->host.core);
 }
 
 size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node)
@@ -17,8 +14,9 @@ size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uin
     size_t count = 0;
     *ret_node = 0;
     CORE_MEMBERS_FOREACH (member, api->host.core, .name = name)
-        if ((member->status == CORE_MEMBER_ALIVE || (member->listed && !only_alive)) &&
-            (count++ == 0 || member->listed))
+        if ((member->status == CORE_MEMBER_ALIVE ||
+             (core_member_is_listed(api->host.core, member) && !only_alive)) &&
+            (count++ == 0 || core_member_is_listed(api->host.core, member)))
             *ret_node = member->node;
     return count;
 }

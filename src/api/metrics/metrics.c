@@ -132,10 +132,11 @@ static void put_logs(struct buf *out, const struct api_host *host)
            usage.budget_bytes);
 }
 
-static void put_own_problems(struct buf *out, const struct core_member *member)
+static void put_own_problems(struct buf *out, const struct core *core)
 {
-    for (size_t i = 0; member->self && i < member->problems_count; i++) {
-        const struct wire_problem *problem = &member->problems[i];
+    const struct core_member_details self = core_member_details(core, core_self(core));
+    for (size_t i = 0; i < self.problems_count; i++) {
+        const struct wire_problem *problem = &self.problems[i];
         buf_printf(out, "shoal_problem{reason=\"%.*s\",level=\"%s\"} 1\n",
                    (int)problem->reason.size_bytes, (const char *)problem->reason.data,
                    problem->warning ? "warning" : "error");
@@ -208,8 +209,7 @@ static void put_agent(const struct api_host *host, struct buf *out)
     put_prefetch(out, host);
     put_logs(out, host);
     heading(out, "problem", true, "1 for each current problem of this node.");
-    CORE_MEMBERS_FOREACH (member, host->core)
-        put_own_problems(out, member);
+    put_own_problems(out, host->core);
     put_verdicts(out, &stats);
     host->metrics->each_counter(host->context, put_counter, out);
     heading(out, "net_rejected", false, "Inbound datagrams and streams rejected, by reason.");

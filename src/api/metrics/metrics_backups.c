@@ -79,9 +79,7 @@ void metrics_put_backups(const struct api_host *host, struct buf *out)
     struct core_backup cluster;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const bool is_configured = core_backup_plan(host->core, &plan);
-    CORE_MEMBERS_FOREACH (member, host->core)
-        if (member->self)
-            series.self = member->node;
+    series.self = core_self(host->core);
     core_backup_of_cluster(host->core, &cluster);
     for (size_t i = 0; i < ARRAY_LENGTH(backup_families); i++) {
         const struct backup_family *family = series.family = &backup_families[i];

@@ -37,15 +37,16 @@ static bool is_running(const struct core_member *member)
 
 /* Finds the member to remove. Its replacement may be running under the same name already, so a
  * member that is down is preferred, even if it is not listed. */
-static void consider_target(struct removal_target *target, const struct core_member *member)
+static void consider_target(struct removal_target *target, const struct core_member *member,
+                            bool is_listed)
 {
     char id[17];
     TEXT_FORMAT(id, "%016" PRIx64, member->node);
-    if (member->banned || (member->status == CORE_MEMBER_LEFT && !member->listed) ||
+    if (member->banned || (member->status == CORE_MEMBER_LEFT && !is_listed) ||
         (!bytes_equal_string(member->record->name, target->text) &&
          !string_equal(id, target->text)))
         return;
-    const int rank = is_running(member) ? 1 : member->listed ? 3 : 2;
+    const int rank = is_running(member) ? 1 : is_listed ? 3 : 2;
     if (rank > target->rank) {
         target->rank = rank;
         target->member = *member;
@@ -57,7 +58,7 @@ static json_t *find_removal_target(struct api *api, struct removal_target *targe
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     CORE_MEMBERS_FOREACH (member, api->host.core)
-        consider_target(target, member);
+        consider_target(target, member, core_member_is_listed(api->host.core, member));
     if (target->rank > 0)
         return nodes_present(api, &target->member);
     /* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for

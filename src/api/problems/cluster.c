@@ -155,19 +155,21 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
 
 static void add_conditions(struct problem_scan *scan, const struct core_member *member)
 {
+    const struct core_member_details details =
+        core_member_details(scan->api->host.core, member->node);
     char name[256], label[264], reason[WIRE_PROBLEM_REASON_BYTES_MAX + 1];
     const struct finding node = {.kind = &model_kind_node, .name = name, .label = label};
     TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
-    if (bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE))
-        add_condition(scan, node, &safe_mode, "manages no pods: ", member->pressure);
+    if (bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE))
+        add_condition(scan, node, &safe_mode, "manages no pods: ", details.pressure);
     else
-        add_condition(scan, node, &disk_pressure, "takes no new pods: ", member->pressure);
+        add_condition(scan, node, &disk_pressure, "takes no new pods: ", details.pressure);
     add_condition(scan, node, &network_unavailable,
-                  "its pods cannot reach other nodes: ", member->network_problem);
+                  "its pods cannot reach other nodes: ", details.network_problem);
     add_condition(scan, node, &route_overlap,
-                  "some addresses may be unreachable: ", member->overlap);
-    for (size_t i = 0; i < member->problems_count; i++) {
-        const struct wire_problem *problem = &member->problems[i];
+                  "some addresses may be unreachable: ", details.overlap);
+    for (size_t i = 0; i < details.problems_count; i++) {
+        const struct wire_problem *problem = &details.problems[i];
         TEXT_FORMAT(reason, "%.*s", (int)problem->reason.size_bytes,
                     (const char *)problem->reason.data);
         const enum hint hint = hint_of_condition(reason); /* A newer agent has more reasons. */

@@ -51,7 +51,7 @@ static const char *node_id_text(uint64_t node, char text[static 17])
 static void know_node(struct api *api, const struct core_member *member)
 {
     char id[17];
-    if (member->listed)
+    if (core_member_is_listed(api->host.core, member))
         json_object_set_new(api->node_names, node_id_text(member->node, id),
                             present_text(member->record->name));
 }
@@ -78,7 +78,7 @@ static void note_node(struct api *api, uint64_t node)
     const char *before = json_text(json_object_get(api->node_names, node_id_text(node, id)));
     bool exists = core_member(api->host.core, node, &member);
     note_node_name(api, before, EFFECT_CHANGED);
-    if (!exists || !member.listed) {
+    if (!exists || !core_member_is_listed(api->host.core, &member)) {
         json_object_del(api->node_names, id);
     } else if (!bytes_equal_string(member.record->name, before)) {
         know_node(api, &member);
@@ -172,8 +172,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK)
         return;
     /* Finding a pod by its UID searches every node, so the recorder gets only this node's pods. */
-    struct core_member holder;
-    if (core_member(api->host.core, assignment.node, &holder) && holder.self)
+    if (assignment.node == core_self(api->host.core))
         record_assignment(api, (struct bytes){assignment.pod_uid, sizeof(assignment.pod_uid)});
     if (!model_workload_key(assignment.workload_key, &key) ||
         assignment.pod_name.size_bytes >= sizeof(name))

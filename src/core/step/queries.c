@@ -327,9 +327,13 @@ const char *core_member_status_name(enum core_member_status status)
     return member_status_name((enum member_status)status);
 }
 
+uint64_t core_self(const struct core *core)
+{
+    return core->node;
+}
+
 static struct core_member member_of_view(const struct core *core, const struct member_view *view)
 {
-    const struct wire_node_status *status = store_node_status(core->store, view->node);
     struct core_member member = {
         .node = view->node,
         .record = view->record,
@@ -337,31 +341,45 @@ static struct core_member member_of_view(const struct core *core, const struct m
         .self = view->self,
         .evictable = view->evictable,
         .banned = core_is_banned(core, view->node),
-        .superseded = member_is_superseded(core->members, view->node),
-        .assignments_complete = status != NULL && status->assignments_complete,
+        .superseded =
+            view->status != MEMBER_ALIVE && member_is_superseded(core->members, view->node),
+        .removed = view->status == MEMBER_LEFT && removals_lists(core, view->node),
         .since_boot_ms = view->since_boot_ms,
         .last_heard_boot_ms = view->last_heard_boot_ms,
         .rtt_us = view->rtt_us,
-        .name_shared = member_name_is_shared(core->members, view->node),
         .accusers_count = view->accusers_count,
-        .allocated = status != NULL ? &status->allocated : NULL,
-        .pressure = status != NULL ? status->pressure : (struct bytes){.data = NULL},
-        .network_problem = status != NULL ? status->network_problem : (struct bytes){.data = NULL},
-        .overlap = status != NULL ? status->route_overlap : (struct bytes){.data = NULL},
     };
-    member.removed = view->status == MEMBER_LEFT && removals_lists(core, view->node);
-    member.listed = (view->self || !member.banned) && !member.removed && !member.superseded &&
-                    !member_is_shadowed(core->members, view->node);
-    if (status != NULL) {
-        member.problems = status->problems;
-        member.problems_count = status->problems_count;
-    }
     memcpy(member.accusers, view->accusers, sizeof(member.accusers));
-    member.records_seq = view->record == NULL
-                             ? 0
-                             : store_node_seq(core->store, view->node, view->record->generation);
-    digests_seen(core, view->node, &member.digest_equal_boot_ms, &member.digest_differs_boot_ms);
     return member;
+}
+
+bool core_member_is_listed(const struct core *core, const struct core_member *member)
+{
+    return (member->self || !member->banned) && !member->removed && !member->superseded &&
+           !member_is_shadowed(core->members, member->node);
+}
+
+struct core_member_details core_member_details(const struct core *core, uint64_t node)
+{
+    struct core_member_details details = {.allocated = NULL};
+    const struct wire_member *record = core_member_record(core, node);
+    if (record == NULL)
+        return details;
+    const struct wire_node_status *status = store_node_status(core->store, node);
+    if (status != NULL)
+        details = (struct core_member_details){
+            .assignments_complete = status->assignments_complete,
+            .allocated = &status->allocated,
+            .pressure = status->pressure,
+            .network_problem = status->network_problem,
+            .overlap = status->route_overlap,
+            .problems = status->problems,
+            .problems_count = status->problems_count,
+        };
+    details.name_shared = member_name_is_shared(core->members, node);
+    details.records_seq = store_node_seq(core->store, node, record->generation);
+    digests_seen(core, node, &details.digest_equal_boot_ms, &details.digest_differs_boot_ms);
+    return details;
 }
 
 const struct wire_member *core_member_record(const struct core *core, uint64_t node)

@@ -72,9 +72,9 @@ static void expect_reported(struct sim *sim, const struct sim_node *node, bool e
 {
     static const char reason[] = "ClockSkew";
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++) {
-        struct core_member member = {.problems_count = 0};
+        const struct core_member_details member =
+            core_member_details(sim->nodes[i].core, node->node_id);
         bool reported = false;
-        (void)core_member(sim->nodes[i].core, node->node_id, &member);
         for (size_t k = 0; k < member.problems_count; k++)
             reported |= member.problems[k].reason.size_bytes == strlen(reason) &&
                         memcmp(member.problems[k].reason.data, reason, strlen(reason)) == 0;

@@ -274,9 +274,9 @@ static uint64_t count_activity(const struct sim *sim)
     uint64_t count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct core_stats stats;
-        struct core_member self;
+        const struct core_member_details self =
+            core_member_details(sim->nodes[i].core, sim->nodes[i].node_id);
         core_stats(sim->nodes[i].core, &stats);
-        ASSERT(core_member(sim->nodes[i].core, sim->nodes[i].node_id, &self));
         /* A node whose clock drifts keeps publishing by how much. */
         count += stats.workload_reconciles +
                  (sim_has_fault(sim, SIM_FAULT_DRIFT) ? 0 : self.records_seq);

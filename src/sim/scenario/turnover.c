@@ -256,15 +256,16 @@ static bool check_member(struct node_census *census, const struct core_member *m
     struct sim *sim = census->sim;
     const struct sim_node *node = sim_node_of(sim, member);
     const bool runs = node->core != NULL && node->node_id == member->node;
+    const bool is_listed = core_member_is_listed(census->observer->core, member);
     bool is_expelled = false;
     for (size_t i = 0; i < sim->turnover->expelled_count; i++)
         is_expelled = is_expelled || sim->turnover->expelled[i] == member->node;
-    if (member->status != (runs ? CORE_MEMBER_ALIVE : CORE_MEMBER_LEFT) ||
-        (runs && !member->listed) || (is_expelled && member->listed))
+    if (member->status != (runs ? CORE_MEMBER_ALIVE : CORE_MEMBER_LEFT) || (runs && !is_listed) ||
+        (is_expelled && is_listed))
         sim_break(sim, "invariant 151: m%u sees %s node %016" PRIx64 " as %s and %slisted",
                   census->observer->index, runs ? "running" : "former", member->node,
-                  core_member_status_name(member->status), member->listed ? "" : "not ");
-    for (uint32_t i = 0; i < sim->options.nodes && member->listed; i++) {
+                  core_member_status_name(member->status), is_listed ? "" : "not ");
+    for (uint32_t i = 0; i < sim->options.nodes && is_listed; i++) {
         char name[16];
         TEXT_FORMAT(name, "m%u", sim->turnover->names[i]);
         if (sim->nodes[i].core != NULL && bytes_equal_string(member->record->name, name) &&

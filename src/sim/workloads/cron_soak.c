@@ -30,8 +30,8 @@ static struct usage measure(struct sim *sim)
         check_starts_free(node); /* Exclude the simulator's own record of pods. */
         core_validate(node->core);
         core_stats(node->core, &stats);
-        struct core_member self;
-        if (core_member(node->core, node->node_id, &self) && self.problems_count > 0)
+        const struct core_member_details self = core_member_details(node->core, node->node_id);
+        if (self.problems_count > 0)
             sim_break(sim, "invariant 48: m%u reports a problem: %.*s", i,
                       (int)self.problems[0].message.size_bytes,
                       (const char *)self.problems[0].message.data);

@@ -65,20 +65,28 @@ WRAP(void, jobs_call, struct jobs *jobs, void (*function)(void *, void *), void 
     function(&self, argument);
 }
 
+WRAP(bool, core_member_is_listed, const struct core *core, const struct core_member *member)
+{
+    return !example->is_removed;
+}
+
+WRAP(struct core_member_details, core_member_details, const struct core *core, uint64_t node)
+{
+    static struct wire_problem problem;
+    problem = (struct wire_problem){.reason = bytes_of_string(published.reason),
+                                    .message = bytes_of_string(published.message)};
+    return (struct core_member_details){.problems = &problem,
+                                        .problems_count = example->published != NULL};
+}
+
 WRAP(const struct core_member *, core_next_member, struct core_members_walk *walk)
 {
     static struct wire_member record;
-    static struct wire_problem problem;
     record = (struct wire_member){.name = bytes_of_string("m2")};
-    problem = (struct wire_problem){.reason = bytes_of_string(published.reason),
-                                    .message = bytes_of_string(published.message)};
     walk->member =
         (struct core_member){.node = 2,
                              .record = &record,
-                             .status = example->is_down ? CORE_MEMBER_DEAD : CORE_MEMBER_ALIVE,
-                             .listed = !example->is_removed,
-                             .problems = &problem,
-                             .problems_count = example->published != NULL};
+                             .status = example->is_down ? CORE_MEMBER_DEAD : CORE_MEMBER_ALIVE};
     return walk->index++ == 0 ? &walk->member : NULL;
 }
 

@@ -33,7 +33,7 @@ test('api/audit',
   suite: 'unit', timeout: 120)
 test('api/event_pacing',
   executable('test_api_event_pacing', 'test_event_pacing.c', dependencies: api_test_dep,
-    link_args: '-Wl,--wrap=core_next_member,--wrap=exchange_run',
+    link_args: '-Wl,--wrap=core_next_member,--wrap=core_self,--wrap=exchange_run',
     c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['memory', 'shares', 'tenants']
   test('api/' + name,
@@ -51,5 +51,5 @@ test('api/auth_url',
   executable('test_api_auth_url', 'test_auth_url.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
 test('api/cost',
   executable('test_api_cost', 'test_cost.c', dependencies: api_test_dep, c_args: gnu_source,
-    link_args: '-Wl,--wrap=wire_peek_map,--wrap=wire_assignment_decode,--wrap=store_next_object'),
+    link_args: '-Wl,--wrap=wire_peek_map,--wrap=wire_assignment_decode,--wrap=store_next_object,--wrap=store_node_status'),
   suite: 'unit', timeout: 120)

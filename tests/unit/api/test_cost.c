@@ -17,7 +17,7 @@
 static struct rig rig;
 static struct response response;
 static struct {
-    uint64_t allocations, records;
+    uint64_t allocations, records, statuses;
 } work;
 
 #define COUNT(counter, type, name, arguments, ...)                                                 \
@@ -32,6 +32,8 @@ COUNT(records, const struct store_object *, store_next_object, (walk),
       struct store_objects_walk *walk)
 COUNT(records, enum wire_verdict, wire_assignment_decode, (encoded, arena, out),
       struct bytes encoded, struct wire_arena *arena, struct wire_assignment *out)
+COUNT(statuses, const struct wire_node_status *, store_node_status, (store, node),
+      const struct store *store, uint64_t node)
 
 static void *count_allocation(size_t size_bytes)
 {
@@ -184,6 +186,18 @@ START_TEST(status_builds_no_finished_job_and_no_healthy_workload)
 }
 END_TEST
 
+START_TEST(a_loop_over_members_reads_no_status)
+{
+    work.statuses = 0;
+    CORE_MEMBERS_FOREACH (member, rig.core)
+        ck_assert_uint_eq(member->node, core_self(rig.core));
+    ck_assert_uint_eq(work.statuses, 0);
+    ck_assert_ptr_null(core_member_details(rig.core, RIG_NODE + 1).allocated);
+    ck_assert_ptr_nonnull(core_member_details(rig.core, RIG_NODE).allocated);
+    ck_assert_uint_eq(work.statuses, 1);
+}
+END_TEST
+
 static const json_t *first_item(const char *url)
 {
     call((struct call)GET(url), "n0", "web");
@@ -215,6 +229,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_request_ignores_other_namespaces);
     tcase_add_test(tcase, status_builds_no_finished_job_and_no_healthy_workload);
+    tcase_add_test(tcase, a_loop_over_members_reads_no_status);
     tcase_add_test(tcase, a_summary_follows_a_change_at_once);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

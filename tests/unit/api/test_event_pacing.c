@@ -17,6 +17,7 @@ static uint64_t self, version;
 static exchange_done pending_done;
 
 __typeof__(core_next_member) __wrap_core_next_member;
+__typeof__(core_self) __wrap_core_self;
 __typeof__(exchange_run) __wrap_exchange_run, __real_exchange_run;
 
 const struct core_member *__wrap_core_next_member(struct core_members_walk *walk)
@@ -26,6 +27,11 @@ const struct core_member *__wrap_core_next_member(struct core_members_walk *walk
     walk->member = (struct core_member){
         .node = node, .self = node == self, .status = CORE_MEMBER_ALIVE, .record = &record};
     return node <= members_count ? &walk->member : NULL;
+}
+
+uint64_t __wrap_core_self(const struct core *core)
+{
+    return self;
 }
 
 static void ignore(void *user, const struct exchange_result *result)

@@ -21,8 +21,7 @@ static void again(const char *method, const char *url, const char *body, int sta
 
 static size_t problems_count(void)
 {
-    struct core_member self;
-    ck_assert(core_member(rig.core, RIG_NODE, &self));
+    const struct core_member_details self = core_member_details(rig.core, RIG_NODE);
     return self.problems_count;
 }
 

@@ -137,10 +137,11 @@ static void list_peers_to_ask(void *owner, void *context)
     const struct predecessors *search = context;
     CORE_MEMBERS_FOREACH (member, agent->core) {
         const struct bytes name = member->record->name;
+        const struct core_member_details details = core_member_details(agent->core, member->node);
         const bool is_up = member->status == CORE_MEMBER_ALIVE;
-        for (size_t i = 0; i < member->problems_count; i++)
-            if (!member->self && (is_up || member->listed) &&
-                problem_concerns(&member->problems[i], search->claim_key))
+        for (size_t i = 0; i < details.problems_count; i++)
+            if (!member->self && (is_up || core_member_is_listed(agent->core, member)) &&
+                problem_concerns(&details.problems[i], search->claim_key))
                 json_object_setn_new(search->peers, (const char *)name.data, name.size_bytes,
                                      json_integer(is_up ? (json_int_t)member->node : 0));
     }

@@ -8,13 +8,14 @@
 #include "base/hash.h"
 #include "src/core/step/core_internal.h"
 
-static bool can_send(const struct core_member *member)
+static bool can_send(const struct core *core, const struct core_member *member)
 {
-    for (size_t i = 0; i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
+    const struct core_member_details details = core_member_details(core, member->node);
+    for (size_t i = 0; i < details.problems_count; i++)
+        if (bytes_equal_string(details.problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
             return false;
     return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
-           !member->banned && !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+           !member->banned && !bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
 uint64_t core_alerts_sender(const struct core *core)
@@ -22,7 +23,7 @@ uint64_t core_alerts_sender(const struct core *core)
     uint64_t best_node = 0, best_score = 0;
     CORE_MEMBERS_FOREACH (member, core) {
         uint64_t score = hash64(ALERTS_PREFIX, strlen(ALERTS_PREFIX), member->node);
-        if (can_send(member) && (best_node == 0 || score > best_score)) {
+        if ((best_node == 0 || score > best_score) && can_send(core, member)) {
             best_node = member->node;
             best_score = score;
         }

@@ -26,8 +26,8 @@ static enum error_code write_at(size_t peer, const char *key)
 
 static size_t problems_of(size_t peer)
 {
-    struct core_member member;
-    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &member));
+    const struct core_member_details member =
+        core_member_details(c.peers[peer].core, c.peers[peer].node);
     return member.problems_count;
 }
 
@@ -83,8 +83,9 @@ END_TEST
 
 static bool says(size_t peer, const char *text)
 {
-    struct core_member member;
-    ck_assert(core_member(c.peers[0].core, c.peers[peer].node, &member));
+    ck_assert_ptr_nonnull(core_member_record(c.peers[0].core, c.peers[peer].node));
+    const struct core_member_details member =
+        core_member_details(c.peers[0].core, c.peers[peer].node);
     for (size_t i = 0; i < member.problems_count; i++) {
         char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
         const struct bytes published = member.problems[i].message;

@@ -29,9 +29,9 @@ static struct limit_usage objects(void)
 /* Returns true if peer 0 reports a problem that starts with `text`. */
 static bool reports(const char *text)
 {
-    struct core_member member;
     cluster_run(&cluster, 3000);
-    ck_assert(core_member(cluster.peers[0].core, cluster.peers[0].node, &member));
+    const struct core_member_details member =
+        core_member_details(cluster.peers[0].core, cluster.peers[0].node);
     for (size_t i = 0; i < member.problems_count; i++) {
         struct bytes message = member.problems[i].message;
         if (message.size_bytes >= strlen(text) && memcmp(message.data, text, strlen(text)) == 0)

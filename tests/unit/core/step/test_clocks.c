@@ -65,8 +65,9 @@ static void expect_time(size_t peer, int64_t expected_ms)
 static const char *problem(size_t observer, size_t peer)
 {
     static char text[512];
-    struct core_member member;
-    ck_assert(core_member(c.peers[observer].core, c.peers[peer].node, &member));
+    ck_assert_ptr_nonnull(core_member_record(c.peers[observer].core, c.peers[peer].node));
+    const struct core_member_details member =
+        core_member_details(c.peers[observer].core, c.peers[peer].node);
     if (member.problems_count == 0)
         return "";
     const struct wire_problem *first = &member.problems[0];

@@ -233,8 +233,8 @@ END_TEST
 
 static bool reports_no_majority(size_t peer)
 {
-    struct core_member self;
-    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    const struct core_member_details self =
+        core_member_details(c.peers[peer].core, c.peers[peer].node);
     return self.problems_count == 1 && self.problems[0].reason.size_bytes == 10 &&
            memcmp(self.problems[0].reason.data, "NoMajority", 10) == 0;
 }

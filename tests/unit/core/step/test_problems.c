@@ -24,12 +24,12 @@ static void teardown(void)
 }
 
 /* Waits for changes to spread, and returns peer 0 as `observer` sees it. */
-static struct core_member seen_by(size_t observer)
+static struct core_member_details seen_by(size_t observer)
 {
     struct core_member member;
     cluster_run(&cluster, 3000);
     ck_assert(core_member(cluster.peers[observer].core, cluster.peers[0].node, &member));
-    return member;
+    return core_member_details(cluster.peers[observer].core, member.node);
 }
 
 static bool equals(struct bytes bytes, const char *text)
@@ -52,7 +52,7 @@ START_TEST(a_problem_spreads_changes_and_clears)
 {
     ck_assert(set_problem("DiskFull", PROBLEM_WARNING, "nearly"));
     ck_assert(!set_problem("DiskFull", PROBLEM_WARNING, "nearly"));
-    struct core_member member = seen_by(2);
+    struct core_member_details member = seen_by(2);
     ck_assert_uint_eq(member.problems_count, 1);
     ck_assert(equals(member.problems[0].reason, "DiskFull") && member.problems[0].warning);
 
@@ -78,7 +78,7 @@ START_TEST(errors_are_published_when_there_are_too_many_problems)
         (void)set_problem(reasons[i], PROBLEM_WARNING, message);
     }
     (void)set_problem("Error", PROBLEM_ERROR, message);
-    struct core_member member = seen_by(1);
+    struct core_member_details member = seen_by(1);
     ck_assert_uint_eq(member.problems_count, WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX);
     ck_assert(equals(member.problems[0].reason, "Error"));
     ck_assert_uint_eq(member.problems[0].message.size_bytes, WIRE_PROBLEM_MESSAGE_BYTES_MAX);

@@ -566,8 +566,8 @@ END_TEST
 
 static size_t problems_count(size_t peer)
 {
-    struct core_member self;
-    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    const struct core_member_details self =
+        core_member_details(c.peers[peer].core, c.peers[peer].node);
     return self.problems_count;
 }
 
