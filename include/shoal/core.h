@@ -399,8 +399,8 @@ const char *core_member_status_name(enum core_member_status status);
 
 #define CORE_ACCUSERS_MAX 8
 
-/* What the member table has about a node. Many loops read all members, so whatever needs a search
- * for a live one belongs in `core_member_details`. */
+/* Many loops read all members, so this has only what is cheap to find. Anything from the node's
+ * status or from a search by name belongs in `core_member_details`. */
 struct core_member {
     uint64_t node;
     const struct wire_member *record; /* Never NULL. Includes the generation and incarnation. */

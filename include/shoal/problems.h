@@ -1,6 +1,6 @@
 /* Problems of a node: conditions that need an operator's attention, such as a full disk or a wrong
  * clock (docs/adr/0069). A node publishes its problems in its node status, so that any node can
- * report them without querying it. Read them from `struct core_member`. */
+ * report them without querying it. Read them with `core_member_details`. */
 #ifndef SHOAL_PROBLEMS_H
 #define SHOAL_PROBLEMS_H
 
