@@ -278,7 +278,8 @@ _kubectl_access() {
     try "built-in roles" "cluster-admin.*view" get clusterroles
     refused "a built-in role" "cannot be changed" delete clusterrole view
     if [[ $(kubectl create token --help) == *"Request a service account token"* ]]; then
-        try "create token" "^[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+$" create token typed --duration=20m
+        try "create token" "^Warning: the namespace is trusted.*list.[[:space:]][A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+$" \
+            create token typed --duration=20m
         try "whoami" "Username +admin" auth whoami
     fi
     try "delete roles" "deleted" delete serviceaccount/typed role/typed rolebinding/typed clusterrolebinding/typed
