@@ -272,7 +272,9 @@ _kubectl_access() {
     try "now it may" "^yes" auth can-i list pods --as "$account"
     try "and does" "No resources|NAME" get pods --as "$account"
     refused "not more" "^no" auth can-i delete pods --as "$account"
-    try "create clusterrolebinding" "created" create clusterrolebinding typed --clusterrole=view --user=jane
+    # The account's permission outside its namespace makes that namespace trusted, whichever kinds were tested before.
+    try "create clusterrolebinding" "created" create clusterrolebinding typed --clusterrole=view --user=jane \
+        --serviceaccount=default:default
     try "everywhere" "^yes" auth can-i list pods --as jane -n kube-system
     refused "view reads no Secrets" "^no" auth can-i get secrets --as jane
     try "built-in roles" "cluster-admin.*view" get clusterroles
