@@ -6,6 +6,7 @@ say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
 fail() {
     say "FAILED: $*"
     shoal get pods -o wide
+    say "the pods use $(cat /sys/fs/cgroup/shoal/pods/memory.current) bytes"
     tail -n 40 /run/agent.log
     exit 1
 }
@@ -64,7 +65,8 @@ start waiting 'sleep 3000' ''
 limit_file=/sys/fs/cgroup/shoal/pods/memory.max
 limit=$(cat $limit_file) || fail "the pods have no limit"
 echo 250M >$limit_file
-start leak 'while head -c 4000000 /dev/zero >>/memory/file; do sleep 0.5; done' 'requests: {memory: 1Mi}'
+# BusyBox's head copies single bytes, so its rate would depend on the speed of the emulation.
+start leak 'while dd if=/dev/zero bs=4000000 count=1 >>/memory/file; do sleep 1; done' 'requests: {memory: 1Mi}'
 soon 180 "a pod that slowly fills a memory-backed volume is evicted" state_is leak FailedEvicted
 echo "$limit" >$limit_file
 start burst 'exec tail /dev/zero' 'requests: {memory: 1Mi}'
