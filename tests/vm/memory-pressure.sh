@@ -6,6 +6,7 @@ say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
 fail() {
     say "FAILED: $*"
     shoal get pods -o wide
+    shoal get events | grep Evicted
     say "the pods use $(cat /sys/fs/cgroup/shoal/pods/memory.current) bytes"
     tail -n 40 /run/agent.log
     exit 1
@@ -41,6 +42,7 @@ YAML
 state_is() { [ "$(shoal get pod "$1" -o 'jsonpath={.status.phase}{.status.reason}')" = "$2" ]; }
 was_killed() { shoal describe pod "$1" | grep -q 'OOMKilled\|Evicted'; }
 pressure_is() { [ "$(shoal get node vm -o 'jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status}')" = "$1" ]; }
+pods_hold_mb() { [ "$(awk '/^anon / { print int($2 / 1048576) }' /sys/fs/cgroup/shoal/pods/memory.stat)" -ge "$1" ]; }
 unused_mb() { awk '/^MemAvailable/ { print int($2 / 1024) }' /proc/meminfo; }
 
 shoal agent --name vm >/run/agent.log 2>&1 &
@@ -51,6 +53,8 @@ start modest 'dd if=/dev/zero bs=30M | sleep 3000' 'requests: {memory: 64Mi}'
 start greedy 'dd if=/dev/zero bs=60M | sleep 3000' ''
 soon 60 "a pod within its request runs" state_is modest Running
 soon 60 "a pod without a request runs" state_is greedy Running
+# Otherwise the host process would be sized to take their memory too, and both would have to be evicted.
+soon 60 "they have filled their buffers" pods_hold_mb 90
 pressure_is False || fail "MemoryPressure with $(unused_mb) MiB unused"
 
 # shellcheck disable=SC2216 # dd blocks on the pipe while it holds its buffer.
