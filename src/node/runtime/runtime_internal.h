@@ -254,6 +254,7 @@ struct runtime {
     struct deadline memory_timer;
     uint64_t memory_threshold_bytes;
     struct evict_pressure memory_pressure;
+    struct memory_shortage memory_shortage;
     struct deadline usage_timer;
     uint32_t usage_interval_ms;
     struct meter meter;                        /* Node usage. */

@@ -41,6 +41,7 @@ static struct evict_memory_pod measure_memory(const struct managed_pod *pod)
 static void evict_for_memory(struct runtime *runtime, uint64_t available_bytes)
 {
     struct evict_memory_pod *pods = MEM_NEW_ARRAY(struct evict_memory_pod, runtime->pods_count + 1);
+    struct memory_shortage *shortage = &runtime->memory_shortage;
     struct managed_pod *pod = NULL;
     char why[RUNTIME_MESSAGE_BYTES_MAX];
     size_t count = 0;
@@ -48,9 +49,10 @@ static void evict_for_memory(struct runtime *runtime, uint64_t available_bytes)
         if (!pod->adopting && (pod->stage == POD_UP || pod->stage == POD_CLEAR))
             pods[count++] = measure_memory(pod);
     /* What an evicted pod has freed since the first reading is no longer part of its usage. */
-    available_bytes = max_u64(available_bytes, read_available_bytes(runtime));
-    size_t chosen = evict_choose_for_memory(available_bytes, runtime->memory_threshold_bytes, pods,
-                                            count, why, sizeof(why));
+    shortage->available_bytes = max_u64(available_bytes, read_available_bytes(runtime));
+    shortage->threshold_bytes = runtime->memory_threshold_bytes;
+    size_t chosen =
+        evict_choose_for_memory(shortage, monotonic_ms(), pods, count, why, sizeof(why));
     pod = chosen < count ? runtime_find(runtime, pods[chosen].id) : NULL;
     /* Sparing a pod with a long grace period would evict the others in its place. */
     if (pod != NULL && managed_pod_is_terminating(pod))
@@ -73,6 +75,8 @@ void memory_pressure_on_timer(void *user)
                                               runtime->memory_pressure.is_active);
     if (is_low)
         evict_for_memory(runtime, available_bytes);
+    else
+        runtime->memory_shortage = (struct memory_shortage){.evicted_bytes = 0};
 }
 
 bool runtime_has_memory_pressure(const struct runtime *runtime)

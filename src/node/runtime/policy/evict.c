@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "os/space.h"
 
 /* A pod that uses less than 1/100 of the threshold is not evicted, because that would not help. */
@@ -200,6 +201,9 @@ size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods
 #define EVICT_TRANSITION_MS ((uint64_t)5 * 60 * 1000)
 /* The priority of system-cluster-critical. The kubelet never evicts such pods for memory. */
 #define EVICT_CRITICAL_PRIORITY 2000000000
+/* A cgroup's memory.stat can still include what that of its child shows as freed, until the kernel
+ * flushes all statistics (FLUSH_TIME in mm/memcontrol.c). */
+#define STATISTICS_LAG_MS 2000
 
 bool evict_pressure_update(struct evict_pressure *pressure, bool is_low, uint64_t now_ms)
 {
@@ -222,27 +226,45 @@ static bool goes_before(const struct evict_memory_pod *a, const struct evict_mem
                      : a->request_bytes - a->used_bytes < b->request_bytes - b->used_bytes;
 }
 
-size_t evict_choose_for_memory(uint64_t available_bytes, uint64_t threshold_bytes,
+/* Returns the memory of evicted pods that the latest reading may still count as used. */
+static uint64_t expected_bytes(struct memory_shortage *shortage, uint64_t held_bytes,
+                               uint64_t now_ms)
+{
+    const uint64_t elapsed_ms = now_ms - shortage->period_ms;
+    if (elapsed_ms >= STATISTICS_LAG_MS) {
+        const bool is_over = held_bytes == 0 && elapsed_ms >= 2 * STATISTICS_LAG_MS;
+        shortage->earlier_evicted_bytes = is_over ? 0 : shortage->evicted_bytes;
+        shortage->evicted_bytes = 0;
+        shortage->period_ms = now_ms;
+    }
+    shortage->evicted_bytes = max_u64(shortage->evicted_bytes, held_bytes);
+    return max_u64(shortage->evicted_bytes, shortage->earlier_evicted_bytes);
+}
+
+size_t evict_choose_for_memory(struct memory_shortage *shortage, uint64_t now_ms,
                                const struct evict_memory_pod *pods, size_t count, char *why,
                                size_t why_bytes)
 {
     char threshold[QUANTITY_BYTES], available[QUANTITY_BYTES];
     char used[QUANTITY_BYTES], request[QUANTITY_BYTES];
-    uint64_t later_bytes = available_bytes;
+    uint64_t held_bytes = 0;
     size_t first = count;
     for (size_t i = 0; i < count; i++) {
         if (pods[i].is_evicted)
-            later_bytes += pods[i].used_bytes;
+            held_bytes += pods[i].used_bytes;
         else if (pods[i].priority < EVICT_CRITICAL_PRIORITY &&
                  (first == count || goes_before(&pods[i], &pods[first])))
             first = i;
     }
-    if (first == count || later_bytes >= threshold_bytes)
+    const uint64_t freed_bytes = expected_bytes(shortage, held_bytes, now_ms);
+    if (first == count || shortage->available_bytes + freed_bytes >= shortage->threshold_bytes)
         return count;
+    shortage->evicted_bytes = freed_bytes + pods[first].used_bytes;
     snprintf(why, why_bytes,
              "The node was low on resource: memory. Threshold quantity: %s, available: %s. The pod "
              "was using %s, request is %s.",
-             format(threshold_bytes, threshold), format(available_bytes, available),
-             format(pods[first].used_bytes, used), format(pods[first].request_bytes, request));
+             format(shortage->threshold_bytes, threshold),
+             format(shortage->available_bytes, available), format(pods[first].used_bytes, used),
+             format(pods[first].request_bytes, request));
     return first;
 }

@@ -68,10 +68,20 @@ struct evict_memory_pod {
     bool is_evicted; /* About to be killed, so its memory counts as available. */
 };
 
+/* A period in which memory is low at every check. Zero-initialize it whenever enough is available.
+ */
+struct memory_shortage {
+    uint64_t available_bytes, threshold_bytes; /* Set these before each call. */
+    /* The most that evicted pods have used since `period_ms`, and in the period before. */
+    uint64_t evicted_bytes, earlier_evicted_bytes;
+    uint64_t period_ms;
+};
+
 /* Returns the index of the pod to evict, with a message in `why`. Pods that exceed their request go
  * first, then those of lower priority, then those with more usage relative to their request.
- * Returns `count` if enough memory is or will be available, or if no pod may be evicted. */
-size_t evict_choose_for_memory(uint64_t available_bytes, uint64_t threshold_bytes,
+ * Returns `count` if enough memory is or will be available, or if no pod may be evicted. What
+ * evicted pods have freed still counts for a few seconds, because `available_bytes` may lag. */
+size_t evict_choose_for_memory(struct memory_shortage *shortage, uint64_t now_ms,
                                const struct evict_memory_pod *pods, size_t count, char *why,
                                size_t why_bytes);
 

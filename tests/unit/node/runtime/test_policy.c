@@ -702,11 +702,44 @@ START_TEST(pods_are_ranked_as_by_the_kubelet)
                                           .request_bytes = shortages[_i].pods[i].request_mi * MI,
                                           .priority = shortages[_i].pods[i].priority,
                                           .is_evicted = shortages[_i].pods[i].is_evicted};
-        size_t chosen = evict_choose_for_memory(shortages[_i].available_mi * MI, 100 * MI, pods, 2,
-                                                why, sizeof(why));
+        struct memory_shortage shortage = {.available_bytes = shortages[_i].available_mi * MI,
+                                           .threshold_bytes = 100 * MI};
+        size_t chosen = evict_choose_for_memory(&shortage, 1000, pods, 2, why, sizeof(why));
         ck_assert_msg((chosen < 2 ? chosen ^ flip : 2) == shortages[_i].evicted, "%s",
                       shortages[_i].name);
         ck_assert_int_eq(strstr(why, "The node was low on resource: memory.") != NULL, chosen < 2);
+    }
+}
+END_TEST
+
+/* A check at 10 s evicts a pod with 70Mi. Every later reading is as low as that first one. */
+static const struct {
+    const char *name;
+    struct {
+        uint64_t at_ms, held_mi;
+    } checks[4]; /* Only the last one evicts another pod. */
+} releases[] = {
+    {"the pod's own statistics are ahead", {{10050, 32}, {10100, 0}, {12000, 0}, {14000, 0}}},
+    {"it exits late", {{13950, 70}, {15900, 70}, {15950, 0}, {17950, 0}}},
+    {"it is still exiting at the next check", {{15000, 10}, {20000, 0}}},
+    {"it is gone by the next check", {{15000, 0}}},
+    {"it keeps a little for good", {{12000, 1}, {14000, 1}}},
+};
+
+START_TEST(a_lagging_reading_evicts_no_second_pod)
+{
+    struct evict_memory_pod pods[] = {{.used_bytes = 70 * MI},
+                                      {.used_bytes = 5 * MI, .priority = 100}};
+    struct memory_shortage shortage = {.available_bytes = 50 * MI, .threshold_bytes = 100 * MI};
+    char why[512];
+    ck_assert_uint_eq(evict_choose_for_memory(&shortage, 10000, pods, 2, why, sizeof(why)), 0);
+    pods[0].is_evicted = true;
+    for (size_t i = 0; i < 4 && releases[_i].checks[i].at_ms != 0; i++) {
+        const bool is_last = i == 3 || releases[_i].checks[i + 1].at_ms == 0;
+        pods[0].used_bytes = releases[_i].checks[i].held_mi * MI;
+        ck_assert_msg(evict_choose_for_memory(&shortage, releases[_i].checks[i].at_ms, pods, 2, why,
+                                              sizeof(why)) == (is_last ? 1 : 2),
+                      "%s, check %zu", releases[_i].name, i);
     }
 }
 END_TEST
@@ -892,6 +925,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, ARRAY_LENGTH(pressures));
     tcase_add_loop_test(tcase, only_a_cause_of_disk_pressure_is_evicted, 0, ARRAY_LENGTH(blames));
     tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, ARRAY_LENGTH(shortages));
+    tcase_add_loop_test(tcase, a_lagging_reading_evicts_no_second_pod, 0, ARRAY_LENGTH(releases));
     tcase_add_test(tcase, kernel_memory_counts_without_its_caches);
     tcase_add_test(tcase, pressure_ends_five_minutes_after_the_last_shortage);
     tcase_add_loop_test(tcase, output_becomes_lines, 0, ARRAY_LENGTH(lines));
