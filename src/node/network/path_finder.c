@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/prng.h"
 
 /* Bounds the burst of probes when a node joins a large cluster. */
@@ -18,6 +19,11 @@
 /* A trial without any response ends after 3 s. Late responses count until then. */
 #define ATTEMPT_MS   200
 #define ATTEMPTS_MAX 15
+/* A node whose timer is late lacks CPU, and would only add to its load by repeating requests. It
+ * waits longer by a multiple of the delay. That extra wait shrinks by 1 ms every RECOVERY_MS. */
+#define LATE_FACTOR    4
+#define BACKOFF_MS_MAX 3000
+#define RECOVERY_MS    8
 /* The wait for the candidate's response once the control has had one. */
 #define GRACE_MS 30
 /* At 10% loss in each direction, a working candidate misses this many in 1 of 20,000 trials. */
@@ -71,6 +77,8 @@ struct path_finder {
     /* Peers behind a router have their own turns. They would otherwise delay the discovery that
      * direct routing has stopped working. */
     struct rotation link_samples, routed_samples, size_samples, retries;
+    boot_ms_t due_boot_ms;       /* The last result of `path_finder_advance`. */
+    boot_ms_t recovered_boot_ms; /* When the extra wait for responses reaches 0. */
     bool may_have_due, has_changed;
 };
 
@@ -164,6 +172,8 @@ static void attempt(struct path_finder *finder, struct round *round, boot_ms_t n
                      round->token + 1, PATH_PROBE_BYTES_MIN);
     round->control_responded = false;
     round->attempt_boot_ms = now_boot_ms + ATTEMPT_MS;
+    if (finder->recovered_boot_ms > now_boot_ms)
+        round->attempt_boot_ms += (finder->recovered_boot_ms - now_boot_ms) / RECOVERY_MS;
 }
 
 static void begin_trial(struct path_finder *finder, struct round *round, uint16_t size_bytes,
@@ -353,6 +363,12 @@ static void rotate(struct path_finder *finder, struct rotation *rotation, uint32
 
 boot_ms_t path_finder_advance(struct path_finder *finder, boot_ms_t now_boot_ms, bool *ret_changed)
 {
+    if (now_boot_ms > finder->due_boot_ms) {
+        const uint64_t backoff_ms =
+            min_u64(LATE_FACTOR * (now_boot_ms - finder->due_boot_ms), BACKOFF_MS_MAX);
+        finder->recovered_boot_ms =
+            max_u64(finder->recovered_boot_ms, now_boot_ms + backoff_ms * RECOVERY_MS);
+    }
     for (struct round *round = finder->rounds; round < finder->rounds + ROUNDS_MAX; round++)
         if (round->peer != NULL && round->attempt_boot_ms <= now_boot_ms)
             end_attempt(finder, round, now_boot_ms);
@@ -367,7 +383,7 @@ boot_ms_t path_finder_advance(struct path_finder *finder, boot_ms_t now_boot_ms,
     for (const struct round *round = finder->rounds; round < finder->rounds + ROUNDS_MAX; round++)
         if (round->peer != NULL && round->attempt_boot_ms < next_boot_ms)
             next_boot_ms = round->attempt_boot_ms;
-    return finder->peers_count > 0 ? next_boot_ms : BOOT_MS_NEVER;
+    return finder->due_boot_ms = finder->peers_count > 0 ? next_boot_ms : BOOT_MS_NEVER;
 }
 
 /* ---- Peers */
@@ -429,6 +445,7 @@ struct path_finder *path_finder_new(const struct path_finder_host *host, uint32_
 {
     struct path_finder *finder = MEM_NEW(struct path_finder);
     finder->host = *host;
+    finder->due_boot_ms = BOOT_MS_NEVER;
     prng_seed(&finder->prng, seed);
     /* Each node starts with a different peer, which spreads the requests evenly. */
     finder->link_samples.last_network = finder->routed_samples.last_network =

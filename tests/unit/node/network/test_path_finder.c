@@ -244,6 +244,27 @@ START_TEST(packet_loss_changes_nothing)
 }
 END_TEST
 
+/* Every node gets the CPU only twice a second, and each response takes two seconds. At the
+ * normal rate, each pair would exchange four requests of full size. */
+START_TEST(starved_nodes_repeat_few_requests_and_recover)
+{
+    const size_t pairs_count = 10 * 9;
+    net.delay_ms = 1000;
+    start(10);
+    for (int i = 0; i < 16; i++) {
+        net.now_boot_ms += 500 - STEP_MS;
+        run(STEP_MS);
+    }
+    ck_assert_uint_le(net.sent_bytes, pairs_count * 3 * DIRECT_MTU);
+    net.delay_ms = 0;
+    run(30000);
+    expect_all(PATH_DIRECT, 0, false);
+    net.mtus[PATH_DIRECT] = 0;
+    run(PATH_SAMPLE_MS + 3000);
+    expect_all(PATH_TUNNEL, 0, false);
+}
+END_TEST
+
 START_TEST(a_peer_that_is_down_is_not_probed)
 {
     start(2);
@@ -293,6 +314,7 @@ int main(void)
     tcase_add_test(tcase, a_larger_mtu_is_tried_after_ten_minutes);
     tcase_add_test(tcase, silence_is_reported_and_changes_no_route);
     tcase_add_test(tcase, packet_loss_changes_nothing);
+    tcase_add_test(tcase, starved_nodes_repeat_few_requests_and_recover);
     tcase_add_test(tcase, a_peer_that_is_down_is_not_probed);
     tcase_add_test(tcase, forged_probes_change_nothing);
     tcase_add_loop_test(tcase, idle_traffic_does_not_grow_with_the_cluster, 0, 2);
