@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "src/node/network/services/frontend_writer.h"
 
@@ -14,6 +15,21 @@
 #define TRANSACTION_OWNERS_MAX 16
 
 /* ---- Buckets */
+
+/* A hash table of backends. Each cell is 0, or 1 + the first index of a backend. */
+struct backend_index {
+    const struct podnet_backend *backends;
+    uint32_t *cells, mask;
+};
+
+static uint32_t *cell_of(const struct backend_index *index, const struct podnet_backend *backend)
+{
+    uint32_t at = (uint32_t)hash64_pair(backend->ip, backend->port) & index->mask;
+    while (index->cells[at] != 0 &&
+           !is_same_backend(&index->backends[index->cells[at] - 1], backend))
+        at = (at + 1) & index->mask;
+    return &index->cells[at];
+}
 
 /* Gives each backend an even share while reassigning as few buckets as possible. */
 static void spread(const struct podnet_frontend *wanted, const struct podnet_backend *before,
@@ -23,17 +39,19 @@ static void spread(const struct podnet_frontend *wanted, const struct podnet_bac
     MEM_AUTO uint32_t *held = MEM_NEW_ARRAY(uint32_t, n + 1);
     MEM_AUTO bool *filled = MEM_NEW_ARRAY(bool, count + 1);
     uint32_t larger = count % n; /* Number of backends with an extra bucket. */
-    for (uint32_t i = 0; i < count && before != NULL; i++)
-        for (uint32_t j = 0; j < n; j++) {
-            if (!is_same_backend(&before[i], &wanted->backends[j]))
-                continue;
-            if (held[j] < count / n || (held[j] == count / n && larger > 0)) {
-                larger -= held[j]++ == count / n;
-                buckets[i] = before[i];
-                filled[i] = true;
-            }
-            break;
+    MEM_AUTO uint32_t *cells = MEM_NEW_ARRAY(uint32_t, 2 * count);
+    const struct backend_index index = {wanted->backends, cells, 2 * count - 1};
+    ASSERT((count & (count - 1)) == 0);
+    for (uint32_t j = n; j > 0; j--)
+        *cell_of(&index, &wanted->backends[j - 1]) = j;
+    for (uint32_t i = 0; i < count && before != NULL; i++) {
+        const uint32_t j = *cell_of(&index, &before[i]) - 1;
+        if (j < n && (held[j] < count / n || (held[j] == count / n && larger > 0))) {
+            larger -= held[j]++ == count / n;
+            buckets[i] = before[i];
+            filled[i] = true;
         }
+    }
     for (uint32_t i = 0, j = 0; i < count; i++) {
         if (filled[i])
             continue;
