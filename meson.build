@@ -33,6 +33,8 @@ gnu_source = ['-D_GNU_SOURCE']
 
 # Tests spend most of their time in the core, which is very slow with sanitizers and no optimization.
 core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['-Og'] : []
+# With -fPIC, GCC otherwise inlines no public function, even in its own file.
+core_args += cc.get_supported_arguments('-fno-semantic-interposition')
 
 # Third-party libraries. docs/development/dependencies.md explains why each one is needed.
 sodium_dep = dependency('libsodium', static: static_exe)

@@ -5,8 +5,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define BLOCK_ITEMS 64
-
 void slab_init(struct slab *slab, size_t item_bytes)
 {
     ASSERT(item_bytes >= sizeof(uint32_t));
@@ -21,12 +19,6 @@ void slab_fini(struct slab *slab)
     slab_init(slab, slab->item_bytes);
 }
 
-void *slab_at(const struct slab *slab, uint32_t id)
-{
-    ASSERT(id < slab->end);
-    return slab->blocks[id / BLOCK_ITEMS] + (id % BLOCK_ITEMS) * slab->item_bytes;
-}
-
 uint32_t slab_add(struct slab *slab)
 {
     slab->used_count++;
@@ -38,9 +30,9 @@ uint32_t slab_add(struct slab *slab)
         return id;
     }
     ASSERT(slab->end < SLAB_NONE);
-    if (slab->end % BLOCK_ITEMS == 0) {
+    if (slab->end % SLAB_BLOCK_ITEMS == 0) {
         MEM_GROW(slab->blocks, slab->blocks_count, slab->blocks_capacity);
-        slab->blocks[slab->blocks_count++] = mem_alloc(BLOCK_ITEMS, slab->item_bytes);
+        slab->blocks[slab->blocks_count++] = mem_alloc(SLAB_BLOCK_ITEMS, slab->item_bytes);
     }
     return slab->end++;
 }

@@ -6,7 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SLAB_NONE UINT32_MAX
+#include "base/assert.h"
+
+#define SLAB_NONE        UINT32_MAX
+#define SLAB_BLOCK_ITEMS 64
 
 struct slab {
     size_t item_bytes;
@@ -23,6 +26,11 @@ void slab_fini(struct slab *slab);
 /* Allocates a zeroed item. */
 uint32_t slab_add(struct slab *slab);
 void slab_remove(struct slab *slab, uint32_t id);
-void *slab_at(const struct slab *slab, uint32_t id);
+
+static inline void *slab_at(const struct slab *slab, uint32_t id)
+{
+    ASSERT(id < slab->end);
+    return slab->blocks[id / SLAB_BLOCK_ITEMS] + (id % SLAB_BLOCK_ITEMS) * slab->item_bytes;
+}
 
 #endif
