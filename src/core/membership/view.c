@@ -94,6 +94,16 @@ void member_at(const struct member_table *table, size_t index, struct member_vie
     fill_view(table, table->roster.by_id.items[index], ret_view);
 }
 
+bool member_named(const struct member_table *table, struct bytes name, size_t index,
+                  struct member_view *ret_view)
+{
+    size_t count = 0;
+    const size_t first = roster_find_name(&table->roster, name, &count);
+    if (index < count)
+        fill_view(table, table->roster.by_name.items[first + index], ret_view);
+    return index < count;
+}
+
 const struct wire_member *member_record_at(const struct member_table *table, size_t index,
                                            enum member_status *ret_status)
 {

@@ -168,6 +168,10 @@ struct member_view {
 size_t member_count(const struct member_table *table);
 /* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
+/* Like `member_at`, among the members with this name. Returns false past the last. O(log n + their
+ * number). */
+bool member_named(const struct member_table *table, struct bytes name, size_t index,
+                  struct member_view *ret_view);
 /* Like `member_at`, but gets only the record and the status, which is several times faster. */
 const struct wire_member *member_record_at(const struct member_table *table, size_t index,
                                            enum member_status *ret_status);
