@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/hash.h"
 
 /* Domain separation: keeps slot hashes distinct from other protocol hashes of the same bytes. */
@@ -21,33 +22,39 @@ uint64_t place_neg_log2(uint64_t hash)
     uint64_t fraction = 0;
     for (int bit = 0; bit < 32; bit++) {
         unsigned __int128 square = (unsigned __int128)m * m;
-        fraction <<= 1;
-        if ((square >> 127) != 0) {
-            fraction |= 1;
-            m = (uint64_t)(square >> 64);
-        } else {
-            m = (uint64_t)(square >> 63);
-        }
+        const uint64_t high = (uint64_t)(square >> 64), top = high >> 63;
+        fraction = fraction << 1 | top;
+        /* Shifts by one more bit if `top` is 0. A branch would be mispredicted half the time. */
+        m = high + ((high + ((uint64_t)square >> 63)) & (top - 1));
     }
     uint64_t log2_fixed = ((uint64_t)exponent << 32) | fraction;
     uint64_t result = ((uint64_t)64 << 32) - log2_fixed;
     return result > 0 ? result : 1;
 }
 
+static uint64_t slot_hash(const uint8_t workload_uid[static 16], uint32_t ordinal, uint64_t node)
+{
+    ASSERT(node != 0);
+    uint8_t key[16 + 4 + 8];
+    memcpy(key, workload_uid, 16);
+    store_be(key + 16, ordinal, 4);
+    store_be(key + 20, node, 8);
+    return hash64(key, sizeof(key), SLOT_HASH_SEED);
+}
+
 uint64_t place_score(const uint8_t workload_uid[static 16], uint32_t ordinal, uint64_t node,
                      uint64_t weight)
 {
-    ASSERT(node != 0);
     ASSERT(weight > 0);
-    uint8_t key[16 + 4 + 8];
-    memcpy(key, workload_uid, 16);
-    for (int i = 0; i < 4; i++)
-        key[16 + i] = (uint8_t)(ordinal >> (24 - 8 * i));
-    for (int i = 0; i < 8; i++)
-        key[20 + i] = (uint8_t)(node >> (56 - 8 * i));
     if (weight > PLACE_WEIGHT_MAX)
         weight = PLACE_WEIGHT_MAX;
-    return (weight << 32) / place_neg_log2(hash64(key, sizeof(key), SLOT_HASH_SEED));
+    return (weight << 32) / place_neg_log2(slot_hash(workload_uid, ordinal, node));
+}
+
+size_t place_expected_rank(const uint8_t workload_uid[static 16], uint32_t ordinal, uint64_t node,
+                           size_t nodes_count)
+{
+    return (size_t)((unsigned __int128)~slot_hash(workload_uid, ordinal, node) * nodes_count >> 64);
 }
 
 static int compare_candidates(const void *left, const void *right)

@@ -83,16 +83,26 @@ struct amounts queue_admitted_amounts(struct place_queue *queue,
     return amounts_of_resources(queue, requests);
 }
 
+bool queue_fits(const struct place_queue *queue, const int64_t *row, const struct amounts *requests)
+{
+    for (size_t i = 0; i < queue->columns_count; i++)
+        if (requests->of[i] > 0 && row[i] < requests->of[i])
+            return false;
+    return true;
+}
+
 uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests)
 {
     uint64_t count = UINT32_MAX;
+    if (!queue_fits(queue, row, requests))
+        return 0;
+    /* Divisions are slow, so a multiplication first shows whether the column lowers the count. */
     for (size_t i = 0; i < queue->columns_count; i++)
-        if (requests->of[i] > 0 && row[i] < requests->of[i])
-            return 0;
-    for (size_t i = 0; i < queue->columns_count; i++)
-        if (requests->of[i] > 0)
-            count = min_u64(count, (uint64_t)(row[i] / requests->of[i]));
+        if (requests->of[i] == 1)
+            count = min_u64(count, (uint64_t)row[i]);
+        else if (requests->of[i] > 0 && (__int128)count * requests->of[i] > row[i])
+            count = (uint64_t)(row[i] / requests->of[i]);
     return (uint32_t)count;
 }
 

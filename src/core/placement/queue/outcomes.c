@@ -69,7 +69,7 @@ struct place_room place_queue_room(const struct place_queue *queue,
     if (index == SIZE_MAX || (queue->nodes[index].has_pressure && !seeker->has_volumes))
         return room;
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
-    if (queue_places(queue, left.of, &requests) == 0)
+    if (!queue_fits(queue, left.of, &requests))
         return room;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {

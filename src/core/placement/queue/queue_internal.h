@@ -170,7 +170,9 @@ struct amounts queue_amounts(const struct place_queue *queue,
 /* Also adds the columns, because a node has these resources. */
 struct amounts queue_admitted_amounts(struct place_queue *queue,
                                       const struct wire_resources *requests);
-/* Returns how many pods with these requests fit in `row`. */
+/* Return whether a pod with these requests fits in `row`, and how many do. */
+bool queue_fits(const struct place_queue *queue, const int64_t *row,
+                const struct amounts *requests);
 uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests);
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,

@@ -45,5 +45,8 @@ void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t 
 size_t place_rank(const uint8_t workload_uid[static 16], uint32_t ordinal,
                   const struct place_candidate *candidates, size_t candidates_count, size_t index,
                   size_t rank_max);
+/* Estimates the rank of `node` in O(1), assuming that all nodes are eligible and alike. */
+size_t place_expected_rank(const uint8_t workload_uid[static 16], uint32_t ordinal, uint64_t node,
+                           size_t nodes_count);
 
 #endif
