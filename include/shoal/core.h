@@ -311,6 +311,8 @@ struct event {
     enum event_kind kind;
     /* This step runs no controllers, because the driver's event loop has been busy for too long. */
     bool pauses_control;
+    /* Datagrams are waiting and will change the state, so only urgent workloads are reconciled. */
+    bool has_backlog;
     /* Each message that this step receives or sends produces an EFFECT_TRACE with `fine` set;
      * gossip records are only counted. This decodes each packet again and changes nothing else. */
     bool traces_messages;
@@ -520,6 +522,9 @@ json_t *core_workload_status(struct core *core, const uint8_t workload_uid[stati
  * each call processes at most `steps_max` objects and workloads. */
 bool core_refresh_services(struct core *core, size_t steps_max);
 const struct services *core_services(struct core *core);
+/* The same for a reader of specs and addresses. Pods and endpoints may be outdated, because many
+ * of them change at once when nodes fail. */
+const struct services *core_service_objects(struct core *core);
 /* Read this before refreshing the Services, and pass it to EVENT_ROUTED once they are installed. An
  * EFFECT_SERVICES follows each increase. */
 uint64_t core_routing_sequence(const struct core *core);

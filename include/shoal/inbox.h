@@ -11,6 +11,9 @@
 /* A datagram is dropped after this long, or if this many later ones of its class are waiting. */
 #define INBOX_WAIT_MS_MAX   2000
 #define INBOX_DATAGRAMS_MAX 4096
+/* While datagrams wait, they get this many times as long as all other work took, up to a limit. */
+#define INBOX_PRECEDENCE_FACTOR 4
+#define INBOX_PRECEDENCE_MS_MAX 500
 
 struct inbox;
 
@@ -22,6 +25,8 @@ bool inbox_defer(struct inbox *inbox, boot_ms_t now_boot_ms, const struct event 
  * until the next call. */
 bool inbox_take(struct inbox *inbox, boot_ms_t now_boot_ms, struct event *ret_event);
 bool inbox_is_empty(const struct inbox *inbox);
+/* Returns the `has_backlog` of the next event. */
+bool inbox_has_precedence(const struct inbox *inbox, boot_ms_t now_boot_ms);
 uint64_t inbox_dropped_count(const struct inbox *inbox);
 
 #endif

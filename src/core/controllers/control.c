@@ -28,6 +28,13 @@
 #define FROZEN_RETRY_MS 5000
 /* After a node leaves, its running pods are replaced before its finished ones are examined. */
 #define FINISHED_DELAY_MS 3000
+/* Among equal nodes, the first of a preference list has a lower expected rank than this in all but
+ * one of 100,000 cases, even if a quarter of the nodes have a replica already. */
+#define LIKELY_RANK 16
+/* The controllers are behind if a workload has been due for this long. */
+#define BACKLOG_MS 100
+/* The due time of an urgent workload, which goes before all others. */
+#define DUE_FIRST 0
 
 struct control *control_new(const struct control_config *config)
 {
@@ -113,12 +120,20 @@ struct node_change {
     boot_ms_t now_boot_ms;
 };
 
-static void schedule_workload(void *context, const uint8_t workload_uid[static 16])
+/* After a mass failure, reconciling every affected workload takes seconds. Those whose lost pods
+ * are likely to fall to this node go first. */
+static void schedule_workload(void *context, const uint8_t workload_uid[static 16],
+                              uint32_t ordinal)
 {
     const struct node_change *node_change = context;
-    struct control_workload *workload = workload_find(node_change->control, workload_uid);
-    if (workload != NULL && !workload->is_finished)
-        workload_schedule(node_change->control, workload, node_change->now_boot_ms);
+    struct control *control = node_change->control;
+    struct control_workload *workload = workload_find(control, workload_uid);
+    if (workload == NULL || workload->is_finished)
+        return;
+    const bool goes_first = control->members_count > 2 * LIKELY_RANK &&
+                            place_expected_rank(workload_uid, ordinal, control->config.node,
+                                                control->members_count) < LIKELY_RANK;
+    workload_schedule(control, workload, goes_first ? DUE_FIRST : node_change->now_boot_ms);
 }
 
 void control_node_changed(struct control *control, const struct store *store, uint64_t node,
@@ -240,6 +255,19 @@ static void free_if_gone(const struct reconcile_context *ctx, struct control_wor
     workloads_schedule_by_key(ctx->control, key, ctx->view->now.boot_ms + 1);
 }
 
+/* A pod that is already assigned to this node must not wait behind a backlog for its start. */
+static void expedite_starts(struct control *control, const struct control_view *view)
+{
+    const boot_ms_t now_boot_ms = view->now.boot_ms;
+    const struct control_workload *first = workloads_next_due(control);
+    if (first == NULL || first->due_boot_ms + (view->has_backlog ? 0 : BACKLOG_MS) > now_boot_ms)
+        return;
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = pods_after(control, pod->uid))
+        if (pod->state == POD_ASSIGNED && pod->workload->due_boot_ms <= now_boot_ms)
+            workload_schedule(control, pod->workload, DUE_FIRST);
+}
+
 void control_run(struct control *control, const struct control_view *view,
                  const struct control_output *output)
 {
@@ -260,9 +288,10 @@ void control_run(struct control *control, const struct control_view *view,
     attachments_run(&ctx);
     changes_release(&ctx);
     tasks_run(&ctx);
+    expedite_starts(control, view);
     struct control_workload *workload = NULL;
     while ((workload = workloads_next_due(control)) != NULL &&
-           workload->due_boot_ms <= view->now.boot_ms) {
+           workload->due_boot_ms <= (view->has_backlog ? DUE_FIRST : view->now.boot_ms)) {
         workload_unschedule(control, workload);
         store_enter(view->store, workload->key);
         changes_hold(&ctx);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -21,6 +22,7 @@
 #define BUCKETS_MAX          1024
 
 struct gathering {
+    const struct store *store;
     struct number_range range; /* The Service range. */
     const struct entry *entry;
     struct arena *arena;
@@ -92,42 +94,78 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
     return hostname[0] == '\0' ? pod_name : text_of(gathering, bytes_of_string(hostname));
 }
 
-/* Returns false once the budget is spent. */
-static bool add_endpoint(struct gathering *gathering, const struct workload *workload,
-                         const struct wire_assignment *assignment)
+static const char *keep_text(struct gathering *gathering, const char *text)
 {
-    const struct pod_template *pod_template = services_template(workload, assignment);
-    uint32_t ip = services_ip_of(assignment);
-    if (ip == 0 || pod_template == NULL ||
-        !services_pod_selected(gathering->entry, pod_template, assignment))
-        return true;
-    if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
+    return text[0] == '\0' ? "" : text_of(gathering, bytes_of_string(text));
+}
+
+/* Copies the pod's endpoint from the Service's last list, unless its source has changed since. */
+static bool recall_endpoint(struct gathering *gathering, const uint8_t pod_uid[static 16],
+                            uint64_t source_hash, struct service_endpoint *ret_endpoint)
+{
+    const struct service *last = &gathering->entry->value;
+    size_t at;
+    BISECT(at, last->endpoints_count, memcmp(last->endpoints[at].pod_uid, pod_uid, 16) < 0);
+    if (at == last->endpoints_count || last->endpoints[at].source_hash != source_hash ||
+        memcmp(last->endpoints[at].pod_uid, pod_uid, 16) != 0)
         return false;
-    MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
-    struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
-    *endpoint = (struct service_endpoint){
+    *ret_endpoint = last->endpoints[at];
+    ret_endpoint->pod_name = keep_text(gathering, ret_endpoint->pod_name);
+    ret_endpoint->hostname = keep_text(gathering, ret_endpoint->hostname);
+    return true;
+}
+
+/* Returns false if the pod is not an endpoint. Sets neither `ready` nor `ports`. */
+static bool read_endpoint(struct gathering *gathering, const struct pod_template *pod_template,
+                          const struct store_assignment_brief *pod,
+                          struct service_endpoint *ret_endpoint)
+{
+    struct wire_assignment space;
+    const struct wire_assignment *assignment =
+        store_assignment_of_brief(gathering->store, pod, &space);
+    const uint32_t ip = services_ip_of(assignment);
+    if (ip == 0 || !services_pod_selected(gathering->entry, pod_template, assignment))
+        return false;
+    *ret_endpoint = (struct service_endpoint){
         .node = assignment->node,
         .ip = ip,
         .pod_name = text_of(gathering, assignment->pod_name),
         .node_name = "",
         .serving = assignment->ready || assignment->ready_wall_ms != 0,
-        .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING,
-        .ports = ports_of(gathering, pod_template)};
-    memcpy(endpoint->pod_uid, assignment->pod_uid, sizeof(endpoint->pod_uid));
-    memcpy(endpoint->object_uid, object_uid_of(assignment), sizeof(endpoint->object_uid));
-    endpoint->hostname =
-        hostname_of(gathering, pod_template, endpoint->pod_name, assignment->slot.ordinal);
-    endpoint->ready =
-        (endpoint->serving && !endpoint->terminating) || gathering->entry->spec.publish_not_ready;
+        .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING};
+    memcpy(ret_endpoint->pod_uid, assignment->pod_uid, sizeof(ret_endpoint->pod_uid));
+    memcpy(ret_endpoint->object_uid, object_uid_of(assignment), sizeof(ret_endpoint->object_uid));
+    ret_endpoint->hostname =
+        hostname_of(gathering, pod_template, ret_endpoint->pod_name, assignment->slot.ordinal);
+    return true;
+}
+
+/* Returns false once the budget is spent. */
+static bool add_endpoint(struct gathering *gathering, const struct workload *workload,
+                         const struct store_assignment_brief *pod)
+{
+    struct service_endpoint endpoint;
+    const struct pod_template *pod_template =
+        services_find_template(workload, pod->pod_uid, pod->template_hash ^ pod->mutation);
+    if (!services_may_have_ip(pod->state) || pod_template == NULL || pod_template->is_deleted)
+        return true;
+    const uint64_t source_hash = hash64_pair(hash64_pair(pod->node, pod->version_hash),
+                                             pod_template->serial << 1 | pod->awaited);
+    if (!recall_endpoint(gathering, pod->pod_uid, source_hash, &endpoint) &&
+        !read_endpoint(gathering, pod_template, pod, &endpoint))
+        return true;
+    if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
+        return false;
+    endpoint.source_hash = source_hash;
+    endpoint.ports = ports_of(gathering, pod_template);
+    endpoint.ready =
+        (endpoint.serving && !endpoint.terminating) || gathering->entry->spec.publish_not_ready;
+    MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
+    gathering->endpoints[gathering->count++] = endpoint;
     return true;
 }
 
 /* ---- Manual endpoints */
-
-static const char *keep_text(struct gathering *gathering, const char *text)
-{
-    return text[0] == '\0' ? "" : text_of(gathering, bytes_of_string(text));
-}
 
 /* Returns the group's port for each Service port. They are matched by name, as in Kubernetes. */
 static const uint16_t *manual_ports(struct gathering *gathering,
@@ -231,8 +269,7 @@ static bool are_same(const struct service *service, const struct service_endpoin
     return true;
 }
 
-static void gather(const struct services *services, const struct services_source *source,
-                   struct gathering *gathering)
+static void gather(const struct services *services, struct gathering *gathering)
 {
     const struct entry *entry = gathering->entry;
     const struct pod_namespace *space = pod_index_find(services, entry->namespace_name);
@@ -245,8 +282,8 @@ static void gather(const struct services *services, const struct services_source
             selected = services_template_selected(entry, &workload->templates[j]);
         if (!selected)
             continue;
-        STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = workload->uid)
-            if (!add_endpoint(gathering, workload, assignment))
+        STORE_BRIEFS_FOREACH (pod, gathering->store, .workload_uid = workload->uid)
+            if (!add_endpoint(gathering, workload, pod))
                 break;
     }
     for (size_t i = services_manual_index(services, entry->namespace_name, "");
@@ -298,17 +335,20 @@ void services_read_endpoints(struct services *services, const struct services_so
                              struct entry *entry, size_t allowance)
 {
     struct arena arena;
-    struct gathering gathering = {.range = services->range, .entry = entry, .arena = &arena};
+    struct gathering gathering = {
+        .store = source->store, .range = services->range, .entry = entry, .arena = &arena};
     /* No arena limit is needed; the namespace budget bounds the size. */
     arena_init(&arena, SIZE_MAX);
     if (allowance > 0)
-        gather(services, source, &gathering);
+        gather(services, &gathering);
     settle_budget(services, entry, &gathering, allowance);
     keep_serving(&gathering);
     if (gathering.count > 1)
         qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
     drop_repeated(&gathering);
     if (are_same(&entry->value, gathering.endpoints, gathering.count)) {
+        for (size_t i = 0; i < gathering.count; i++)
+            entry->endpoints_list[i].source_hash = gathering.endpoints[i].source_hash;
         arena_fini(&arena);
     } else {
         struct service_endpoint *endpoints =
@@ -317,7 +357,7 @@ void services_read_endpoints(struct services *services, const struct services_so
             memcpy(endpoints, gathering.endpoints, gathering.count * sizeof(endpoints[0]));
         arena_fini(&entry->endpoints);
         entry->endpoints = arena;
-        entry->value.endpoints = endpoints;
+        entry->value.endpoints = entry->endpoints_list = endpoints;
         entry->value.endpoints_count = gathering.count;
         services_touch(services, entry);
     }

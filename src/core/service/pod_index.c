@@ -27,35 +27,40 @@ static struct model_pairs copy_labels(struct arena *arena, const struct model_pa
 
 /* ---- The pods of one workload */
 
+bool services_may_have_ip(enum wire_assignment_state state)
+{
+    return state >= WIRE_ASSIGNMENT_STATE_STARTING && state <= WIRE_ASSIGNMENT_STATE_STOPPING;
+}
+
 uint32_t services_ip_of(const struct wire_assignment *assignment)
 {
     uint32_t ip = 0;
-    if (assignment->state < WIRE_ASSIGNMENT_STATE_STARTING ||
-        assignment->state > WIRE_ASSIGNMENT_STATE_STOPPING)
+    if (!services_may_have_ip(assignment->state))
         return 0;
     for (size_t i = 12; i < 16 && assignment->ip.size_bytes == 16; i++)
         ip = ip << 8 | assignment->ip.data[i];
     return ip;
 }
 
-bool services_template_covers(const struct pod_template *pod_template,
-                              const struct wire_assignment *assignment)
+struct pod_template *services_find_template(const struct workload *workload,
+                                            const uint8_t pod_uid[static 16], uint64_t hash)
 {
-    return pod_template->is_of_one_pod
-               ? memcmp(pod_template->pod_uid, assignment->pod_uid,
-                        sizeof(pod_template->pod_uid)) == 0
-               : pod_template->template_hash == (assignment->template_hash ^ assignment->mutation);
+    struct pod_template *shared = NULL;
+    for (size_t i = 0; i < workload->templates_count; i++) {
+        struct pod_template *each = &workload->templates[i];
+        if (each->is_of_one_pod && memcmp(each->pod_uid, pod_uid, sizeof(each->pod_uid)) == 0)
+            return each;
+        if (!each->is_of_one_pod && each->template_hash == hash)
+            shared = each;
+    }
+    return shared;
 }
 
 struct pod_template *services_template(const struct workload *workload,
                                        const struct wire_assignment *assignment)
 {
-    struct pod_template *found = NULL;
-    for (size_t i = 0; i < workload->templates_count && (found == NULL || !found->is_of_one_pod);
-         i++)
-        if (services_template_covers(&workload->templates[i], assignment))
-            found = &workload->templates[i];
-    return found;
+    return services_find_template(workload, assignment->pod_uid,
+                                  assignment->template_hash ^ assignment->mutation);
 }
 
 uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port)
@@ -117,10 +122,14 @@ static size_t add_groups(struct pod_groups *groups, const struct store *store,
     const bool is_single = spec->name_label != NULL || spec->index_label != NULL;
     const struct model_pairs labels = copy_labels(&groups->arena, &spec->labels);
     size_t count = 0;
-    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid) {
+    struct wire_assignment space;
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid) {
+        if (services_find_template(workload, pod->pod_uid, pod->template_hash ^ pod->mutation) !=
+            pod_template)
+            continue;
+        const struct wire_assignment *assignment = store_assignment_of_brief(store, pod, &space);
         const uint32_t ip = services_ip_of(assignment);
-        if (ip == 0 || !services_template_covers(pod_template, assignment) ||
-            services_template(workload, assignment) != pod_template)
+        if (ip == 0)
             continue;
         if (is_single || count == 0) {
             MEM_GROW(groups->items, groups->count, groups->capacity);
@@ -148,8 +157,8 @@ struct pod_groups pod_groups_read(const struct workload *workload, const struct 
     struct pod_groups groups = {.count = 0};
     size_t count = 0;
     arena_init(&groups.arena, SIZE_MAX);
-    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
-        count += services_ip_of(assignment) != 0;
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
+        count += services_may_have_ip(pod->state);
     struct indexed_pod *pods = arena_alloc(&groups.arena, count, sizeof(*pods));
     for (size_t i = 0; i < workload->templates_count; i++)
         pods += add_groups(&groups, store, workload, &workload->templates[i], pods);

@@ -40,9 +40,11 @@ struct pod_namespace {
 
 /* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
 uint32_t services_ip_of(const struct wire_assignment *assignment);
-bool services_template_covers(const struct pod_template *pod_template,
-                              const struct wire_assignment *assignment);
-/* Returns the template of the pod's own object if it has one, otherwise its workload's. */
+bool services_may_have_ip(enum wire_assignment_state state);
+/* Return the template of the pod's own object if it has one, otherwise its workload's, or NULL.
+ * `hash` is the pod's template hash XOR its mutation. */
+struct pod_template *services_find_template(const struct workload *workload,
+                                            const uint8_t pod_uid[static 16], uint64_t hash);
 struct pod_template *services_template(const struct workload *workload,
                                        const struct wire_assignment *assignment);
 

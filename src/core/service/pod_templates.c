@@ -146,13 +146,19 @@ static uint64_t label_bits_of(const struct workload *workload)
 
 /* ---- Reloading a workload */
 
+/* Looking up the objects of this many pods costs as much as one search by key. */
+#define POD_LOOKUPS_MAX 8
+/* Visiting a pod takes as long as decoding this many bytes; see SERVICES_STEP_BYTES. */
+#define POD_BYTES 64
+
 struct reading {
     struct services *services;
     const struct services_source *source;
     struct workload *workload; /* NULL if not known yet. */
     size_t place;
     size_t ready_count;
-    bool reload; /* The templates may have changed. */
+    bool reload;          /* The templates may have changed. */
+    bool has_pod_objects; /* False if the workload's namespace is known to have none. */
 };
 
 static char *namespace_of(struct bytes key)
@@ -195,6 +201,7 @@ static bool read_template(const struct reading *reading, const struct wire_assig
     struct error ignored = ERROR_INIT;
     struct pod_template pod_template = {.template_hash =
                                             assignment->template_hash ^ assignment->mutation,
+                                        .serial = ++reading->services->templates_read_count,
                                         .is_of_one_pod = is_of_one_pod};
     const struct store_object *object = is_of_one_pod ? object_of(reading, assignment) : NULL;
     struct bytes body = object != NULL ? object->body : (struct bytes){.data = NULL};
@@ -230,7 +237,17 @@ static bool is_covered(const struct reading *reading, const struct store_assignm
             return false;
         is_read |= each->used && each->template_hash == (pod->template_hash ^ pod->mutation);
     }
-    return is_read && store_object_by_uid(reading->source->store, pod->pod_uid) == NULL;
+    return is_read && (!reading->has_pod_objects ||
+                       store_object_by_uid(reading->source->store, pod->pod_uid) == NULL);
+}
+
+static bool has_pod_objects(const struct store *store, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    model_key_prefix(model_kind_info(MODEL_KIND_POD), namespace_name, prefix);
+    STORE_OBJECTS_FOREACH (object, store, prefix, .is_raw = true)
+        return true;
+    return false;
 }
 
 static void read_pod(struct reading *reading, const struct wire_assignment *assignment)
@@ -291,6 +308,9 @@ void services_read_workload(struct services *services, const struct services_sou
 {
     struct reading reading = {.services = services, .source = source};
     reading.workload = services_workload(services, uid, &reading.place);
+    reading.has_pod_objects = reading.workload == NULL ||
+                              reading.workload->ready_count < POD_LOOKUPS_MAX ||
+                              has_pod_objects(source->store, reading.workload->namespace_name);
     if (reading.workload != NULL && reading.workload->changed) {
         mark_selecting(services, reading.workload);
         reading.reload = true;
@@ -301,6 +321,7 @@ void services_read_workload(struct services *services, const struct services_sou
             pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
             continue; /* It has no address. */
         reading.ready_count += pod->ready;
+        services->work_bytes += POD_BYTES;
         if (!is_covered(&reading, pod))
             read_pod(&reading, store_assignment(source->store, pod->node, pod->pod_uid));
     }

@@ -169,11 +169,15 @@ void services_node_changed(struct services *services, const struct store *store,
             services_assignments_changed(services, assignment->slot.workload_uid);
 }
 
+bool services_have_changed_objects(const struct services *services)
+{
+    return services->all || services->keys_count > 0 || services->addresses_stale ||
+           services->ingresses_stale || services->pools_stale || services->references_stale;
+}
+
 uint64_t services_delay_ms(const struct services *services)
 {
-    if (services->all || services->keys_count > 0 || services->stale_count > 0 ||
-        services->addresses_stale || services->ingresses_stale || services->pools_stale ||
-        services->references_stale)
+    if (services_have_changed_objects(services) || services->stale_count > 0)
         return 0;
     return services->dirty_count > 0 ? services->dirty_delay_ms : UINT64_MAX;
 }
@@ -186,7 +190,7 @@ static void add_key(struct services *services, const char *key)
     services->keys[services->keys_count++] = mem_strdup(key);
 }
 
-static void add_workload(void *context, const uint8_t workload_uid[static 16])
+static void add_workload(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
 {
     mark_workload(context, workload_uid);
 }

@@ -39,14 +39,16 @@ struct entry {
      * computing its endpoints. */
     size_t demand, reading_cost;
     struct arena endpoints;
-    uint16_t *ports;             /* Storage for `node_ports` and `balancer_ports`. */
-    struct entry *older, *newer; /* A list ordered by revision. */
-    bool stale;                  /* The endpoints must be recomputed. */
+    struct service_endpoint *endpoints_list; /* `value.endpoints`, if there are any. */
+    uint16_t *ports;                         /* Storage for `node_ports` and `balancer_ports`. */
+    struct entry *older, *newer;             /* A list ordered by revision. */
+    bool stale;                              /* The endpoints must be recomputed. */
 };
 
 /* The labels, ports and names that the pods of one workload version share. */
 struct pod_template {
     uint64_t template_hash;
+    uint64_t serial; /* Differs each time that a template is read. */
     /* The template was read from one pod's object, and applies only to that pod. */
     bool is_of_one_pod;
     uint8_t pod_uid[16];
@@ -117,6 +119,7 @@ struct services {
     uint64_t revision, forgotten_revision;
     struct workload **workloads;
     size_t workloads_count, workloads_capacity;
+    uint64_t templates_read_count;
     struct pod_namespace *namespaces; /* Those of `workloads`, sorted by name. */
     size_t namespaces_count, namespaces_capacity;
     struct manual *manual;

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "wire/scan.h"
 
 /* The classes take turns, so a flood in one neither delays nor starves the others. */
@@ -28,6 +29,8 @@ struct inbox {
     struct inbox_queue queues[INBOX_CLASSES_COUNT];
     size_t turn;
     boot_ms_t slice_end_boot_ms; /* 0 between slices. */
+    boot_ms_t left_boot_ms;      /* When the last slice ended, if it left datagrams; otherwise 0. */
+    boot_ms_t precedence_end_boot_ms;
     struct inbox_datagram *taken;
     uint64_t dropped_count;
 };
@@ -70,9 +73,16 @@ static struct inbox_datagram *pop_datagram(struct inbox_queue *queue)
 /* Starts a time slice if none is running. */
 static bool slice_has_time(struct inbox *inbox, boot_ms_t now_boot_ms)
 {
-    if (inbox->slice_end_boot_ms == 0)
-        inbox->slice_end_boot_ms = now_boot_ms + INBOX_SLICE_MS;
-    return now_boot_ms < inbox->slice_end_boot_ms;
+    if (inbox->slice_end_boot_ms != 0)
+        return now_boot_ms < inbox->slice_end_boot_ms;
+    inbox->slice_end_boot_ms = now_boot_ms + INBOX_SLICE_MS;
+    /* The other work has had its turn only if the precedence had ended before the last slice did.
+     */
+    if (inbox->left_boot_ms != 0 && inbox->left_boot_ms >= inbox->precedence_end_boot_ms)
+        inbox->precedence_end_boot_ms =
+            now_boot_ms + min_u64(INBOX_PRECEDENCE_FACTOR * (now_boot_ms - inbox->left_boot_ms),
+                                  INBOX_PRECEDENCE_MS_MAX);
+    return true;
 }
 
 struct inbox *inbox_new(void)
@@ -100,6 +110,11 @@ bool inbox_is_empty(const struct inbox *inbox)
         if (inbox->queues[i].count > 0)
             return false;
     return true;
+}
+
+bool inbox_has_precedence(const struct inbox *inbox, boot_ms_t now_boot_ms)
+{
+    return now_boot_ms < inbox->precedence_end_boot_ms && !inbox_is_empty(inbox);
 }
 
 uint64_t inbox_dropped_count(const struct inbox *inbox)
@@ -150,6 +165,7 @@ bool inbox_take(struct inbox *inbox, boot_ms_t now_boot_ms, struct event *ret_ev
         slice_has_time(inbox, now_boot_ms) ? next_datagram(inbox, now_boot_ms) : NULL;
     if (datagram == NULL) {
         inbox->slice_end_boot_ms = 0;
+        inbox->left_boot_ms = inbox_is_empty(inbox) ? 0 : now_boot_ms;
         return false;
     }
     /* The timer runs the controllers, once for the whole slice. */

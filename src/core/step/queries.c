@@ -289,6 +289,11 @@ const struct services *core_services(struct core *core)
     return core->services;
 }
 
+const struct services *core_service_objects(struct core *core)
+{
+    return services_have_changed_objects(core->services) ? core_services(core) : core->services;
+}
+
 struct policy_result core_network_policies(struct core *core, struct arena *arena)
 {
     (void)core_refresh_services(core, SIZE_MAX);
@@ -391,12 +396,13 @@ const struct wire_member *core_member_record(const struct core *core, uint64_t n
 const struct core_member *core_next_member(struct core_members_walk *walk)
 {
     struct member_view view;
-    do {
-        const size_t index = walk->index++;
-        if (index >= member_count(walk->core->members))
-            return NULL;
-        member_at(walk->core->members, index, &view);
-    } while (walk->name != NULL && !bytes_equal_string(view.record->name, walk->name));
+    const struct member_table *members = walk->core->members;
+    const size_t index = walk->index++;
+    if (walk->name != NULL ? !member_named(members, bytes_of_string(walk->name), index, &view)
+                           : index >= member_count(members))
+        return NULL;
+    if (walk->name == NULL)
+        member_at(members, index, &view);
     walk->member = member_of_view(walk->core, &view);
     return &walk->member;
 }

@@ -468,7 +468,7 @@ static void notify_services(struct core *core)
     effects_services(core->effects);
 }
 
-static void settle(struct core *core, bool pauses_control)
+static void settle(struct core *core, const struct event *event)
 {
     /* Runs first, so that the digest can piggyback on the membership packets sent below. */
     rounds_due(core);
@@ -504,8 +504,10 @@ static void settle(struct core *core, bool pauses_control)
     core->members_changed = false;
     volume_requests_settle(core);
     control_deliver_changes(core->control, core->store, core->now);
-    if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
+    if (!event->pauses_control && may_decide(core) &&
+        control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);
+        view.has_backlog = event->has_backlog;
         control_run(core->control, &view, &core->control_output);
     }
     if (core->leave.step != LEAVE_NONE)
@@ -541,7 +543,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     control_deliver_changes(core->control, core->store, core->now);
     submissions_send(core);
     if (core->started)
-        settle(core, event->pauses_control);
+        settle(core, event);
     if (event->kind == EVENT_TIMER || core->outbox.is_urgent)
         datagram_outbox_flush(core);
     commits_leave_trail(core);

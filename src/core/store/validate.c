@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
+#include "src/core/store/encoding/brief_cache.h"
 #include "src/core/store/objects/entries.h"
 #include "src/core/store/objects/serials.h"
 #include "src/core/store/records/records.h"
@@ -248,6 +249,7 @@ void store_validate(const struct store *store)
            recount.versions_bytes == store->versions_bytes);
     ASSERT(memcmp(recount.schema_counts, store->schema_counts, sizeof(store->schema_counts)) == 0);
     budgets_validate(store);
+    brief_cache_validate(store);
     ASSERT(recount.records_bytes == store->records_bytes);
     ASSERT(recount.settled == store->settled_count &&
            recount.settled <= store->config.tombstones_max);

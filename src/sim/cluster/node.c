@@ -204,7 +204,10 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     ASSERT(node->core != NULL);
     sim->result->steps++;
     effects_clear(&sim->effects);
-    core_step(node->core, node_now(sim, node), event, &sim->effects);
+    const struct instant now = node_now(sim, node);
+    struct event input = *event;
+    input.has_backlog = inbox_has_precedence(node->inbox, now.boot_ms);
+    core_step(node->core, now, &input, &sim->effects);
     node_use_cpu(sim, node, 1);
     sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);
     sim->hash = effects_hash(&sim->effects, sim->hash);

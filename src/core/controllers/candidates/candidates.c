@@ -17,6 +17,9 @@
 #define PACK_REPLICA    (INT64_C(1) << 21)
 #define PACK_PREFERENCE (INT64_C(1) << 38)
 
+/* The work budget that examining one node uses; see RUN_BYTES_MAX. */
+#define VISIT_BYTES 2
+
 /* Returns the zone's index, adding the zone if it is new. */
 static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
 {
@@ -49,11 +52,19 @@ uint64_t member_load_ppm(const struct control_member *member, const struct model
     return worst_ppm;
 }
 
+/* The records of a large cluster are scattered, and rarely in the CPU's cache. */
+static void prefetch_record(const struct control_view *view, size_t index)
+{
+    for (size_t at = 0; index < view->members_count && at < sizeof(struct wire_member); at += 64)
+        __builtin_prefetch((const char *)view->members[index].record + at);
+}
+
 static void add_members(const struct control_view *view, const struct model_workload *spec,
                         bool avoided, struct candidates *candidates)
 {
     for (size_t i = 0; i < view->members_count; i++) {
         const struct wire_member *record = view->members[i].record;
+        prefetch_record(view, i + 8);
         if (place_avoided(spec, record) != avoided ||
             place_eligible(spec, record) != PLACE_ELIGIBLE)
             continue;
@@ -154,6 +165,7 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
         return;
     candidates->found = true;
     candidates->spec = spec;
+    candidates->visits_count = ctx->view->members_count;
     candidates->packs = spec->packs;
     candidates->packs_devices = place_is_batch(spec) && spec->host_ports_count == 0 &&
                                 place_requests_devices(&spec->requests);
@@ -233,6 +245,14 @@ struct place_candidate candidate_at(const struct candidates *candidates, size_t 
     if (candidates->packs_devices)
         candidate.replicas = candidate.zone_replicas = 0;
     return candidate;
+}
+
+size_t candidates_cost_bytes(const struct candidates *candidates)
+{
+    size_t bytes = candidates->affinity.cost_bytes;
+    for (; candidates != NULL; candidates = candidates->next)
+        bytes += VISIT_BYTES * candidates->visits_count;
+    return bytes;
 }
 
 static void free_candidates(struct candidates *candidates)

@@ -28,6 +28,7 @@ struct candidates {
     bool packs;         /* The workload uses bin packing. */
     bool packs_devices; /* Its pods are batch work with devices, and need not be spread. */
     struct affinity affinity;
+    size_t visits_count; /* Nodes examined so far, here and in preference lists. */
 };
 /* `member_load_ppm` returns the utilization of a node's most used resource, in parts per million,
  * after adding `extra` pods. */
@@ -36,6 +37,8 @@ uint64_t member_load_ppm(const struct control_member *member, const struct model
 /* Computes the candidates, unless that was already done. */
 void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct model_workload *spec, struct candidates *candidates);
+/* Returns the work done for these candidates and their lists; see RUN_BYTES_MAX. */
+size_t candidates_cost_bytes(const struct candidates *candidates);
 void candidates_fini(struct candidates *candidates);
 /* The type of local candidates that are freed when they go out of scope. */
 #define candidates_auto_t __attribute__((cleanup(candidates_fini))) struct candidates

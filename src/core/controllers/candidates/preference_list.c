@@ -176,6 +176,7 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
         preferences.nodes[preferences.count++] = candidate_at(candidates, i);
         preferences.preferred_count += i < candidates->preferred_count;
     }
+    candidates->visits_count += preferences.count;
     affinity_restore(&candidates->affinity);
     mem_free(decliners.nodes);
     return preferences;

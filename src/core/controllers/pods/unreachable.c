@@ -144,7 +144,7 @@ struct tolerant {
     size_t count, capacity;
 };
 
-static void note_tolerant(void *context, const uint8_t workload_uid[static 16])
+static void note_tolerant(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
 {
     struct tolerant *tolerant = context;
     struct control_workload *workload = workload_find(tolerant->control, workload_uid);

@@ -272,7 +272,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     placement_run(ctx, workload, &candidates, slots);
     respread_check(ctx, workload);
     note_steady(ctx, workload, &view);
-    ctx->control->run_bytes += candidates.affinity.cost_bytes;
+    ctx->control->run_bytes += candidates_cost_bytes(&candidates);
     workload_view_fini(&view);
 }
 

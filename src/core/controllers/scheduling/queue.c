@@ -295,6 +295,19 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
+/* An edit that is not rolled out must not change the namespace's share. */
+static void charge_old_pods(const struct store *store, const struct control_workload *workload)
+{
+    struct wire_assignment space;
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
+        if (pod->template_hash != workload->template_hash &&
+            pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+            pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+            place_account_charge(workload->account,
+                                 &store_assignment_of_brief(store, pod, &space)->requests);
+}
+
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates)
 {
@@ -319,14 +332,8 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
             break;
         }
     place_account_reset(ctx->control->queue, &workload->account, &own);
-    /* An edit that is not rolled out must not change the namespace's share. */
     if (own.running_count < view->pods.active - view->adopted.pods.active)
-        STORE_ASSIGNMENTS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
-            if (assignment->template_hash != workload->template_hash &&
-                assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-                assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-                assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
-                place_account_charge(workload->account, &assignment->requests);
+        charge_old_pods(ctx->view->store, workload);
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
     add_vacancies(&pass, workload->base_lost_boot_ms != 0);
     add_vacancies(&pass, workload->base_lost_boot_ms == 0);

@@ -3,6 +3,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/state/workloads.h"
@@ -248,8 +249,20 @@ struct profiling {
     size_t run_bytes_before;
     uint64_t missing; /* Identifies the last version that was not found. */
     uint64_t relabeled;
+    bool has_pod_objects; /* In the workload's namespace. */
     bool has_changed;
 };
+
+static bool namespace_has_pod_objects(const struct control *control, const char *workload_key)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_parse(workload_key, &key))
+        return true;
+    const struct control_workload *first = workloads_from(
+        control, model_key_prefix(model_kind_info(MODEL_KIND_POD), key.namespace_name, prefix));
+    return first != NULL && string_has_prefix(first->key, prefix);
+}
 
 static struct pod_profile *profile_load(struct profiling *pass,
                                         const struct store_assignment_brief *pod)
@@ -283,7 +296,7 @@ static void profile_pod(struct profiling *pass, const struct store_assignment_br
         (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && pod->attempt == 0))
         return; /* Only the rank of a gang holds anything once it has finished. */
     const struct control_workload *object =
-        pod_object_of(pass->control, pass->workload, pod->pod_uid);
+        pass->has_pod_objects ? pod_object_of(pass->control, pass->workload, pod->pod_uid) : NULL;
     struct pod_profile *profile =
         profile_in(&pass->workload->profiles, pod->template_hash, pod->mutation);
     profile = profile != NULL ? profile : profile_load(pass, pod);
@@ -314,6 +327,8 @@ bool profiles_update(struct control *control, const struct control_view *view,
 {
     const struct profiles *profiles = &workload->profiles;
     struct profiling pass = {control, view, workload, .run_bytes_before = control->run_bytes};
+    pass.has_pod_objects =
+        workload->slots_count <= 1 || namespace_has_pod_objects(control, workload->key);
     /* The rules of the last stable template still matter to its pods that wait for a node. */
     for (size_t i = 0; i < profiles->count; i++)
         profiles->items[i]->is_used =

@@ -216,23 +216,35 @@ static void clocks_note(struct core *core, const struct store_change *change,
                      rejected ? " and is rejected" : "");
 }
 
-/* Returns true if the message, which is not applied yet, cannot take a Ready pod away. */
-static bool is_of_starting_pod(const struct core *core, const struct wire_message *message)
+enum endpoint_change {
+    ENDPOINT_NONE,     /* The pod has no address, before or after. */
+    ENDPOINT_STARTING, /* No Ready pod is taken away. */
+    ENDPOINT_ANY,
+};
+
+/* Returns what the message, which is not applied yet, can mean for Services. */
+static enum endpoint_change endpoint_change_of(const struct core *core,
+                                               const struct wire_message *message)
 {
     const struct wire_assignment *next = &message->as.assignment;
     if (message->type != WIRE_MESSAGE_ASSIGNMENT || next->state > WIRE_ASSIGNMENT_STATE_RUNNING)
-        return false;
+        return ENDPOINT_ANY;
     const struct wire_assignment *stored = store_assignment(core->store, next->node, next->pod_uid);
-    return stored == NULL || (!stored->ready && stored->ready_wall_ms == 0);
+    if (stored != NULL && (stored->ready || stored->ready_wall_ms != 0))
+        return ENDPOINT_ANY;
+    return next->ip.size_bytes > 0 || next->ready || (stored != NULL && stored->ip.size_bytes > 0)
+               ? ENDPOINT_STARTING
+               : ENDPOINT_NONE;
 }
 
-static void mark_slot(struct core *core, const struct wire_message *message, bool is_starting)
+static void mark_slot(struct core *core, const struct wire_message *message,
+                      enum endpoint_change change)
 {
     if (message->type == WIRE_MESSAGE_ASSIGNMENT) {
         control_assignment_received(core->control, &message->as.assignment, core->now.boot_ms);
-        if (is_starting)
+        if (change == ENDPOINT_STARTING)
             services_pod_starts(core->services, message->as.assignment.slot.workload_uid);
-        else
+        else if (change == ENDPOINT_ANY)
             services_assignments_changed(core->services, message->as.assignment.slot.workload_uid);
     } else if (message->type == WIRE_MESSAGE_DECLINE) {
         control_assignments_changed(core->control, message->as.decline.slot.workload_uid,
@@ -367,7 +379,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
     struct store_change change;
     struct wire_message copy;
     message = pods_keep_phase(core, message, &copy);
-    const bool is_starting = is_of_starting_pod(core, message);
+    const enum endpoint_change endpoint_change = endpoint_change_of(core, message);
     mark_before(core, message);
     if (message->type == WIRE_MESSAGE_ASSIGNMENT)
         pods_assignment_arrives(core, message->as.assignment.node, &message->as.assignment);
@@ -392,7 +404,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
     apply_change(core, &change);
     core->unknown_nodes_stale = core->unknown_nodes_stale || is_from_unknown_node(core, message);
     if (change.visible || change.spread)
-        mark_slot(core, message, is_starting);
+        mark_slot(core, message, endpoint_change);
     if (verdict == STORE_FOREIGN_OWN && core->adoption_done)
         refute(core, message);
     if (is_late)

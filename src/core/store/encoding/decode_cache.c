@@ -47,6 +47,7 @@ void record_reader_free(struct reader *reader)
     buf_fini(&reader->tail);
     buf_fini(&reader->encoded);
     mem_free(reader->kept);
+    mem_free(reader->briefs);
     mem_free(reader);
 }
 

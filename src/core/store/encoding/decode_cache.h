@@ -25,7 +25,9 @@ struct reader {
      * they have just read. */
     struct wire_arena former;
     struct wire_arena scratch;
-    struct buf tail, encoded; /* Buffers for packing and unpacking a record. */
+    struct buf tail, encoded;              /* Buffers for packing and unpacking a record. */
+    struct store_assignment_brief *briefs; /* See brief_cache.h. */
+    uint32_t briefs_count;
 };
 
 struct reader *record_reader_new(void);

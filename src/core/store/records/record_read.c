@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "src/core/store/encoding/brief_cache.h"
 #include "store/pod_phase.h"
 #include "store/pods.h"
 #include "wire/peek.h"
@@ -153,72 +154,14 @@ const struct wire_assignment *store_next_assignment(struct store_assignments_wal
     return id != INDEX_NONE ? shown(walk->store, id, &walk->assignment) : NULL;
 }
 
-static struct store_assignment_brief brief_of(const struct store *store,
-                                              const struct record *record)
-{
-    struct store_assignment_brief brief = {.pod_uid = record->pod_uid,
-                                           .node = node_id(record_node_at(store, record->node)),
-                                           .ordinal = record->ordinal};
-    struct wire_peek peek = wire_peek_map(record_tail(store, record));
-    for (uint32_t key; (key = wire_peek_key(&peek)) != 0;) {
-        switch (key) { /* Keys of message.assignment in proto/gossip.toml. */
-        case 6:
-            brief.object_generation = wire_peek_unsigned(&peek);
-            break;
-        case 7:
-            brief.template_hash = wire_peek_unsigned(&peek);
-            break;
-        case 8:
-            brief.state = (enum wire_assignment_state)wire_peek_unsigned(&peek);
-            break;
-        case 9:
-            brief.ready = wire_peek_unsigned(&peek) != 0;
-            break;
-        case 11:
-            brief.created_wall_ms = wire_peek_unsigned(&peek);
-            break;
-        case 12:
-            brief.ready_wall_ms = wire_peek_unsigned(&peek);
-            break;
-        case 20:
-            brief.rank = (uint32_t)wire_peek_unsigned(&peek);
-            break;
-        case 22:
-            brief.node_deaths = (uint32_t)wire_peek_unsigned(&peek);
-            break;
-        case 23:
-            brief.wants_move = wire_peek_unsigned(&peek) != 0;
-            break;
-        case 27:
-            brief.admission = wire_peek_unsigned(&peek);
-            break;
-        case 28:
-            brief.mutation = wire_peek_unsigned(&peek);
-            break;
-        case 34:
-            brief.attempt = (uint32_t)wire_peek_unsigned(&peek);
-            break;
-        case 35:
-            brief.ended_attempt = (uint32_t)wire_peek_unsigned(&peek);
-            break;
-        case 36:
-            brief.ended_by_failure = wire_peek_unsigned(&peek) != 0;
-            break;
-        default:
-            wire_peek_skip(&peek);
-        }
-    }
-    brief.awaited = is_awaited(store, record);
-    brief.ready = brief.ready && !brief.awaited;
-    return brief;
-}
-
 const struct store_assignment_brief *store_next_brief(struct store_assignments_walk *walk)
 {
     const uint32_t id = slot_walk_next(walk);
     if (id == INDEX_NONE)
         return NULL;
-    walk->brief = brief_of(walk->store, record_at(walk->store, id));
+    walk->brief = *brief_cache_get(walk->store, id);
+    walk->brief.awaited = is_awaited(walk->store, record_at(walk->store, id));
+    walk->brief.ready = walk->brief.ready && !walk->brief.awaited;
     return &walk->brief;
 }
 
@@ -306,7 +249,8 @@ void store_each_workload_of_node(const struct store *store, uint64_t node,
 {
     struct store_assignments_walk walk = {.store = store, .node = node};
     for (uint32_t id; (id = node_walk_next(&walk)) != INDEX_NONE;)
-        visit(context, workload_at(store, record_at(store, id)->workload)->uid);
+        visit(context, workload_at(store, record_at(store, id)->workload)->uid,
+              record_at(store, id)->ordinal);
 }
 
 static bool has_fresh_assignment(const struct store *store, uint64_t node,
@@ -365,6 +309,13 @@ struct store_pod_phase store_pod_phase(const struct store *store, const uint8_t 
             latest = (struct store_pod_phase){phase, probe.node};
     }
     return latest;
+}
+
+const struct wire_assignment *store_assignment_of_brief(const struct store *store,
+                                                        const struct store_assignment_brief *brief,
+                                                        struct wire_assignment *space)
+{
+    return shown(store, brief->record, space);
 }
 
 const struct wire_assignment *store_last_assignment(const struct store *store, uint64_t node,

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "src/core/store/encoding/brief_cache.h"
 
 static int compare_uid(const uint8_t *probe, const uint8_t *uid)
 {
@@ -333,6 +334,7 @@ void record_detach(struct store *store, uint32_t id)
         store_digest_subtract(store, probe.key_hash, record->generation, record->seq);
     count_record(store, record, (uint32_t)-1);
     record_reader_forget(store->reader, id);
+    brief_cache_forget(store->reader, id);
 }
 
 void record_drop(struct store *store, uint32_t id)

@@ -58,6 +58,45 @@ START_TEST(late_messages_in_a_congested_cluster_cause_no_duplicates)
 }
 END_TEST
 
+/* Returns the node of the only pod. */
+static size_t run_one_pod(void)
+{
+    size_t holder = 0;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
+    world_run(&world, 500);
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
+    return holder;
+}
+
+/* The first successor's assignment is among the datagrams that the others have not read yet. */
+START_TEST(a_node_with_a_backlog_takes_no_turn)
+{
+    const size_t holder = run_one_pod(), late = (holder + 1 + (size_t)_i) % world.nodes_count;
+    world.hold_updates[late] = world.has_backlog[late] = true;
+    world_kill(&world, holder);
+    world_run(&world, 3000);
+    world.hold_updates[late] = false;
+    world_run(&world, 10);
+    world.has_backlog[late] = false;
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
+    ck_assert_uint_eq(world.pods_started, 2);
+}
+END_TEST
+
+START_TEST(the_first_successor_starts_a_lost_pod_despite_its_backlog)
+{
+    world_fini(&world);
+    world_init(&world, 40);
+    const size_t holder = run_one_pod();
+    memset(world.has_backlog, true, sizeof(world.has_backlog));
+    world_kill(&world, holder);
+    world_run(&world, 500);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
+    ck_assert_uint_eq(world.pods_started, 2);
+}
+END_TEST
+
 /* Only node 0 will hear of the workload, so its slots stay vacant. */
 static void begin_large_cluster(size_t pressed_count)
 {
@@ -912,6 +951,8 @@ int main(void)
     tcase_add_test(tcase, a_started_pod_does_not_yield_to_an_unstarted_one);
     tcase_add_test(tcase, generated_pod_names_are_valid_host_names);
     tcase_add_test(tcase, late_messages_in_a_congested_cluster_cause_no_duplicates);
+    tcase_add_loop_test(tcase, a_node_with_a_backlog_takes_no_turn, 0, 3);
+    tcase_add_test(tcase, the_first_successor_starts_a_lost_pod_despite_its_backlog);
     tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
     tcase_add_loop_test(tcase, replicas_skip_the_queue_only_while_many_nodes_have_room, 0, 2);
     tcase_add_test(tcase, an_edit_keeps_a_waiting_workload_in_the_queue);

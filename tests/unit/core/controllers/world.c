@@ -231,6 +231,7 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .pressure = world->pressure[node - world->nodes],
                                  .may_heal = true,
                                  .congestion = world->congestion,
+                                 .has_backlog = world->has_backlog[node - world->nodes],
                                  .repelled = world->repelled,
                                  .has_clients = has_clients,
                                  .context = (void *)(uintptr_t)world};

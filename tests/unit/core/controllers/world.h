@@ -77,6 +77,7 @@ struct world {
     bool nobody_confirms;                  /* No node confirms that a pod has left its endpoints. */
     const char *pressure[WORLD_NODES_MAX]; /* Why the node rejects new pods, or NULL. */
     bool hold_updates[WORLD_NODES_MAX];    /* While true, messages to the node are held back. */
+    bool has_backlog[WORLD_NODES_MAX];     /* See `struct control_view`. */
     /* Returns true if the message should be dropped. May be NULL. */
     bool (*is_lost)(const struct world *world, size_t to, const struct wire_message *message);
     size_t judged;            /* Scratch value for `is_lost`. */

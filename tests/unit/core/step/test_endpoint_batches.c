@@ -113,6 +113,22 @@ START_TEST(a_small_service_or_a_policy_does_not_wait)
 }
 END_TEST
 
+START_TEST(a_pod_without_an_address_changes_no_service)
+{
+    deploy(2);
+    set_ready(0, false);
+    cluster_run(&c, 100);
+    struct event event = {.kind = EVENT_POD_STATUS,
+                          .pod = {.state = WIRE_ASSIGNMENT_STATE_STARTING}};
+    memcpy(event.pod.pod_uid, c.peers[0].pods[0].uid, sizeof(event.pod.pod_uid));
+    for (int step = 0; step < 3; step++) { /* It gets an address, and loses it again. */
+        event.pod.ip[15] = step == 1;
+        cluster_step(&c, 0, &event);
+        ck_assert_uint_eq(notifications_in(100), step > 0);
+    }
+}
+END_TEST
+
 static void report_routed(size_t peer, uint64_t sequence)
 {
     cluster_step(&c, peer, &(struct event){.kind = EVENT_ROUTED, .sequence = sequence});
@@ -142,6 +158,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_large_service_loses_pods_at_once_and_gains_them_in_batches, 0, 3);
     tcase_add_loop_test(tcase, a_small_service_or_a_policy_does_not_wait, 0, 2);
+    tcase_add_test(tcase, a_pod_without_an_address_changes_no_service);
     tcase_add_loop_test(tcase, a_pod_stops_only_when_no_node_routes_to_it, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

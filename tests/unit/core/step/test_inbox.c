@@ -79,6 +79,37 @@ START_TEST(stale_datagrams_are_dropped)
 }
 END_TEST
 
+/* Each iteration of the event loop has a slice, and then 1 ms or `turn_ms` of other work. */
+START_TEST(a_lasting_backlog_leaves_other_work_a_fifth_of_the_time)
+{
+    const uint64_t turn_ms = _i == 0 ? 50 : 1000, duration_ms = 60000;
+    uint64_t turns_count = 0;
+    for (boot_ms_t now_boot_ms = BUSY_MS; now_boot_ms < BUSY_MS + duration_ms;) {
+        const bool has_turn = !inbox_has_precedence(inbox, now_boot_ms);
+        turns_count += has_turn;
+        now_boot_ms += has_turn ? turn_ms : 1;
+        ck_assert(defer(now_boot_ms, 1, WIRE_MESSAGE_BATCH));
+        ck_assert(defer(now_boot_ms, 1, WIRE_MESSAGE_BATCH));
+        ck_assert_uint_eq(take(now_boot_ms), 1);
+        now_boot_ms += INBOX_SLICE_MS;
+        ck_assert_uint_eq(take(now_boot_ms), 0);
+    }
+    const uint64_t cycle_ms = turn_ms + (_i == 0 ? 4 * turn_ms : INBOX_PRECEDENCE_MS_MAX);
+    ck_assert_uint_le(turns_count, duration_ms / cycle_ms + 1);
+    ck_assert_uint_ge(turns_count, duration_ms / (cycle_ms + INBOX_SLICE_MS + 1));
+}
+END_TEST
+
+START_TEST(an_empty_inbox_has_no_precedence)
+{
+    ck_assert(defer(BUSY_MS, 2, WIRE_MESSAGE_BATCH));
+    ck_assert_uint_eq(take(BUSY_MS + 100), 1);
+    ck_assert(inbox_has_precedence(inbox, BUSY_MS + 100));
+    ck_assert_uint_eq(take(BUSY_MS + 100), 2);
+    ck_assert(!inbox_has_precedence(inbox, BUSY_MS + 100));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/inbox");
@@ -87,6 +118,8 @@ int main(void)
     tcase_add_test(tcase, probes_leases_and_updates_take_turns);
     tcase_add_test(tcase, a_flood_displaces_only_the_oldest_of_its_class);
     tcase_add_test(tcase, stale_datagrams_are_dropped);
+    tcase_add_loop_test(tcase, a_lasting_backlog_leaves_other_work_a_fifth_of_the_time, 0, 2);
+    tcase_add_test(tcase, an_empty_inbox_has_no_precedence);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

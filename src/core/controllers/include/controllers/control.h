@@ -63,6 +63,7 @@ struct control_view {
     /* How overloaded the cluster is; normally 0. Timeouts after which another node takes a slot are
      * longer by this multiple of themselves (docs/adr/0139). */
     uint32_t congestion;
+    bool has_backlog;     /* See `struct event`. */
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
     /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
      * and is not held back by the isolation guard. */

@@ -37,6 +37,8 @@ struct services_source {
     uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
 };
+/* Returns false if a refresh would only bring pods and endpoints up to date. */
+bool services_have_changed_objects(const struct services *services);
 /* Returns how long the marked changes may wait for a refresh, or UINT64_MAX if there are none. */
 uint64_t services_delay_ms(const struct services *services);
 /* Processes at most `steps_max` objects and workloads. Returns true if no changes remain. */

@@ -34,6 +34,7 @@ struct service_endpoint {
     /* The target port for each Service port, in host byte order; 0 if the pod has no port of that
      * name. */
     const uint16_t *ports;
+    uint64_t source_hash; /* Private: identifies the assignment and template that it came from. */
 };
 
 /* Host ports that the agents use and no Service can have; 0 for none. */

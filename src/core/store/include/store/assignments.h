@@ -92,21 +92,29 @@ void store_each_assignment_by_name(const struct store *store, const char *namesp
 struct store_assignment_brief {
     const uint8_t *pod_uid; /* 16 bytes; valid for one iteration. */
     uint64_t node;
+    uint64_t version_hash; /* Changes with each record that `node` publishes for the pod. */
+    uint32_t record;       /* Private to the store. */
     uint32_t ordinal;
     enum wire_assignment_state state;
     bool ready;
     bool wants_move;
+    bool ended_by_failure;
     bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
     uint32_t rank;
     uint32_t node_deaths;
     uint32_t attempt, ended_attempt;
-    bool ended_by_failure;
     uint64_t object_generation, template_hash;
     uint64_t admission, mutation;
     wall_ms_t created_wall_ms, ready_wall_ms;
 };
-/* Visits the workload UID of each of a node's assignments, including stale ones. */
-typedef void (*store_workload_visit)(void *context, const uint8_t workload_uid[static 16]);
+/* Returns what STORE_ASSIGNMENTS_FOREACH would give in place of `brief`. The store must not have
+ * changed. The result may be in `space`, and is valid until the next read. */
+const struct wire_assignment *store_assignment_of_brief(const struct store *store,
+                                                        const struct store_assignment_brief *brief,
+                                                        struct wire_assignment *space);
+/* Visits the slot of each of a node's assignments, including stale ones. */
+typedef void (*store_workload_visit)(void *context, const uint8_t workload_uid[static 16],
+                                     uint32_t ordinal);
 void store_each_workload_of_node(const struct store *store, uint64_t node,
                                  store_workload_visit visit, void *context);
 /* Returns the pod's assignment, or NULL. If two nodes have one (docs/adr/0181), this node
