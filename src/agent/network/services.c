@@ -30,12 +30,16 @@
 /* Delay before the first retry after a port was released, so that its previous owner has time to
  * close it. */
 #define RETRY_SOON_MS 250
+/* Each slice of a refresh is this much longer than the last, so that the refresh ends even if
+ * changes keep arriving. */
+#define SLICE_GROWTH_STEPS 100
 
 struct service_feed {
     struct agent *agent;
     uv_timer_t timer, retry_timer;
     uint64_t retry_ms;            /* Doubles up to RETRY_MS. */
     struct trail_subject suspect; /* The object to blame if the worker crashes. */
+    size_t slices_count;          /* Of the unfinished refresh. */
     bool working, stopped;
     bool changed;          /* Set if anything changed since the last batch. */
     bool members_changed;  /* Likewise. */
@@ -247,10 +251,12 @@ static void on_timer(uv_timer_t *timer)
     struct service_feed *feed = timer->data;
     struct core *core = feed->agent->core;
     feed->routing.batch = core_routing_sequence(core);
-    if (!core_refresh_services(core, SERVICES_STEPS_PER_ITERATION)) {
-        wake(feed);
+    if (!core_refresh_services(core, SERVICES_STEPS_PER_ITERATION +
+                                         feed->slices_count++ * SLICE_GROWTH_STEPS)) {
+        uv_timer_start(timer, on_timer, 1, 0); /* With 0, libuv would not poll in between. */
         return;
     }
+    feed->slices_count = 0;
     const struct services *services = core_services(core);
     if (feed->changed)
         api_services_changed(feed->agent->api);
