@@ -199,7 +199,7 @@ static void reconcile(struct floating *floating)
     const bool was_active = floating->is_active;
     if (!is_ready(floating))
         return;
-    floating->is_active = services_have_pools(core_service_objects(core));
+    floating->is_active = services_have_pools(core_services(core));
     if (!floating->is_active && !was_active)
         return;
     refresh_host(floating);

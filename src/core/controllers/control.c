@@ -255,17 +255,60 @@ static void free_if_gone(const struct reconcile_context *ctx, struct control_wor
     workloads_schedule_by_key(ctx->control, key, ctx->view->now.boot_ms + 1);
 }
 
-/* A pod that is already assigned to this node must not wait behind a backlog for its start. */
-static void expedite_starts(struct control *control, const struct control_view *view)
+/* The start or stop of a local pod, and the renewal of its lease, must not wait behind a backlog.
+ */
+static void expedite_local_pods(struct control *control, const struct control_view *view)
 {
     const boot_ms_t now_boot_ms = view->now.boot_ms;
-    const struct control_workload *first = workloads_next_due(control);
+    const struct control_workload *first = workloads_due_from(control, DUE_FIRST + 1);
     if (first == NULL || first->due_boot_ms + (view->has_backlog ? 0 : BACKLOG_MS) > now_boot_ms)
         return;
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = pods_after(control, pod->uid))
-        if (pod->state == POD_ASSIGNED && pod->workload->due_boot_ms <= now_boot_ms)
+        if ((pod->state == POD_ASSIGNED || pod_is_stopping(pod) || pod->lease != NULL) &&
+            pod->workload->due_boot_ms <= now_boot_ms)
             workload_schedule(control, pod->workload, DUE_FIRST);
+}
+
+static void run_workload(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct control *control = ctx->control;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    workload_unschedule(control, workload);
+    store_enter(ctx->view->store, workload->key);
+    changes_hold(ctx);
+    workload_reconcile(ctx, workload);
+    store_leave(ctx->view->store);
+    changes_release(ctx);
+    if (workload->frozen)
+        workload_schedule(control, workload, now_boot_ms + FROZEN_RETRY_MS);
+    /* Defer work that is due now by a millisecond, so that the caller's loop terminates. */
+    if (workload->due_boot_ms <= now_boot_ms) {
+        workload_unschedule(control, workload);
+        workload_schedule(control, workload, now_boot_ms + 1);
+    }
+    free_if_gone(ctx, workload);
+}
+
+/* Reconciles the workloads that are due, within the budget (docs/adr/0303). Urgent ones go first,
+ * but cannot keep all others from running. */
+static void run_workloads(const struct reconcile_context *ctx)
+{
+    struct control *control = ctx->control;
+    const boot_ms_t until_boot_ms = ctx->view->has_backlog ? DUE_FIRST : ctx->view->now.boot_ms;
+    expedite_local_pods(control, ctx->view);
+    for (boot_ms_t from_boot_ms = DUE_FIRST;;) {
+        struct control_workload *workload = workloads_due_from(control, from_boot_ms);
+        if (workload == NULL || workload->due_boot_ms > until_boot_ms)
+            return;
+        const bool is_urgent = workload->due_boot_ms == DUE_FIRST;
+        run_workload(ctx, workload);
+        if (control->run_bytes <= RUN_BYTES_MAX)
+            continue;
+        if (!is_urgent)
+            return;
+        from_boot_ms = DUE_FIRST + 1;
+    }
 }
 
 void control_run(struct control *control, const struct control_view *view,
@@ -288,27 +331,7 @@ void control_run(struct control *control, const struct control_view *view,
     attachments_run(&ctx);
     changes_release(&ctx);
     tasks_run(&ctx);
-    expedite_starts(control, view);
-    struct control_workload *workload = NULL;
-    while ((workload = workloads_next_due(control)) != NULL &&
-           workload->due_boot_ms <= (view->has_backlog ? DUE_FIRST : view->now.boot_ms)) {
-        workload_unschedule(control, workload);
-        store_enter(view->store, workload->key);
-        changes_hold(&ctx);
-        workload_reconcile(&ctx, workload);
-        store_leave(view->store);
-        changes_release(&ctx);
-        if (workload->frozen)
-            workload_schedule(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
-        /* Defer work that is due now by a millisecond, so that this loop terminates. */
-        if (workload->due_boot_ms <= view->now.boot_ms) {
-            workload_unschedule(control, workload);
-            workload_schedule(control, workload, view->now.boot_ms + 1);
-        }
-        free_if_gone(&ctx, workload);
-        if (control->run_bytes > RUN_BYTES_MAX)
-            break;
-    }
+    run_workloads(&ctx);
     queue_run(ctx);
     if (control->balance.members_changed)
         review_changed_nodes(control, view);

@@ -143,6 +143,15 @@ struct control_workload *workloads_next_due(const struct control *control)
     return RB_MIN(control_due, &due);
 }
 
+struct control_workload *workloads_due_from(const struct control *control, boot_ms_t boot_ms)
+{
+    struct control_due due = control->due;
+    struct control_workload first;
+    first.due_boot_ms = boot_ms;
+    memset(first.uid, 0, sizeof(first.uid));
+    return RB_NFIND(control_due, &due, &first);
+}
+
 uint64_t workloads_unsettled_slots(const struct control *control)
 {
     uint64_t count = 0;

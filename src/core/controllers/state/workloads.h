@@ -256,6 +256,8 @@ bool workload_has_reached(const struct reconcile_context *ctx, struct control_wo
 /* Cancels the scheduled reconciliation. */
 void workload_unschedule(struct control *control, struct control_workload *workload);
 struct control_workload *workloads_next_due(const struct control *control);
+/* The same, among those that are due at `boot_ms` or later. */
+struct control_workload *workloads_due_from(const struct control *control, boot_ms_t boot_ms);
 /* Iterate over all workloads in key order. */
 struct control_workload *workloads_first(const struct control *control);
 /* Returns the first workload whose key is not less than `key`. */

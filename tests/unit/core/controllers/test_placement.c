@@ -97,6 +97,24 @@ START_TEST(the_first_successor_starts_a_lost_pod_despite_its_backlog)
 }
 END_TEST
 
+START_TEST(urgent_workloads_do_not_starve_the_others)
+{
+    world_fini(&world);
+    world_init(&world, 1);
+    struct control *control = world.nodes[0].control;
+    world_crowd(&world, 0, 20, 1000); /* Together they exceed the budget of a run. */
+    world_run(&world, 100);
+    world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
+    for (int ms = 0; ms < 100; ms++) {
+        for (uint32_t i = 1; i <= 20; i++)
+            workload_schedule(control,
+                              workload_find(control, world_crowd_workload(&world, 0, i)->uid), 0);
+        world_run(&world, 1);
+    }
+    ck_assert_uint_eq(world_count(&world, 1, 0).pods, 1);
+}
+END_TEST
+
 /* Only node 0 will hear of the workload, so its slots stay vacant. */
 static void begin_large_cluster(size_t pressed_count)
 {
@@ -953,6 +971,7 @@ int main(void)
     tcase_add_test(tcase, late_messages_in_a_congested_cluster_cause_no_duplicates);
     tcase_add_loop_test(tcase, a_node_with_a_backlog_takes_no_turn, 0, 3);
     tcase_add_test(tcase, the_first_successor_starts_a_lost_pod_despite_its_backlog);
+    tcase_add_test(tcase, urgent_workloads_do_not_starve_the_others);
     tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
     tcase_add_loop_test(tcase, replicas_skip_the_queue_only_while_many_nodes_have_room, 0, 2);
     tcase_add_test(tcase, an_edit_keeps_a_waiting_workload_in_the_queue);

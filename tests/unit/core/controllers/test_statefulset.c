@@ -218,6 +218,17 @@ START_TEST(an_old_version_pod_keeps_its_lease_when_the_agent_restarts)
 }
 END_TEST
 
+START_TEST(a_lease_is_renewed_despite_a_backlog)
+{
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    memset(world.has_backlog, true, sizeof(world.has_backlog));
+    world_run(&world, 20000);
+    ck_assert_uint_gt(world.leases[0].until_ms, world.now_ms + 5000);
+    ck_assert_uint_eq(members().ready, 1);
+}
+END_TEST
+
 START_TEST(without_a_majority_a_pod_stops_in_time)
 {
     world_apply_statefulset(&world, 0, 1, 1, "");
@@ -290,6 +301,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_update_honors_its_strategy, 0, 3);
     tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
     tcase_add_test(tcase, an_old_version_pod_keeps_its_lease_when_the_agent_restarts);
+    tcase_add_test(tcase, a_lease_is_renewed_despite_a_backlog);
     tcase_add_test(tcase, without_a_majority_a_pod_stops_in_time);
     tcase_add_test(tcase, unanswered_extensions_end_with_the_lease);
     tcase_add_test(tcase, a_stop_for_the_lease_is_counted_and_reported);
