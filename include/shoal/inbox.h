@@ -25,8 +25,9 @@ bool inbox_defer(struct inbox *inbox, boot_ms_t now_boot_ms, const struct event 
  * until the next call. */
 bool inbox_take(struct inbox *inbox, boot_ms_t now_boot_ms, struct event *ret_event);
 bool inbox_is_empty(const struct inbox *inbox);
-/* Returns the `has_backlog` of the next event. */
-bool inbox_has_precedence(const struct inbox *inbox, boot_ms_t now_boot_ms);
+/* Returns the `has_backlog` of an event that does not pause the controllers. A new period of
+ * precedence begins only after it has returned false. */
+bool inbox_takes_precedence(struct inbox *inbox, boot_ms_t now_boot_ms);
 uint64_t inbox_dropped_count(const struct inbox *inbox);
 
 #endif

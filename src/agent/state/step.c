@@ -346,7 +346,8 @@ static void step_once(struct agent *agent, const struct event *event)
     pace_control(agent, now.boot_ms);
     struct event input = *event;
     input.pauses_control = event->pauses_control || agent->stepper->control_paused_boot_ms != 0;
-    input.has_backlog = inbox_has_precedence(agent->stepper->inbox, now.boot_ms);
+    input.has_backlog =
+        !input.pauses_control && inbox_takes_precedence(agent->stepper->inbox, now.boot_ms);
     input.traces_messages = agent->api != NULL && api_is_tracing(agent->api);
     core_step(agent->core, now, &input, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);

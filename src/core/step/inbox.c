@@ -31,6 +31,7 @@ struct inbox {
     boot_ms_t slice_end_boot_ms; /* 0 between slices. */
     boot_ms_t left_boot_ms;      /* When the last slice ended, if it left datagrams; otherwise 0. */
     boot_ms_t precedence_end_boot_ms;
+    bool has_yielded; /* All workloads have had a turn since the last slice began. */
     struct inbox_datagram *taken;
     uint64_t dropped_count;
 };
@@ -76,12 +77,11 @@ static bool slice_has_time(struct inbox *inbox, boot_ms_t now_boot_ms)
     if (inbox->slice_end_boot_ms != 0)
         return now_boot_ms < inbox->slice_end_boot_ms;
     inbox->slice_end_boot_ms = now_boot_ms + INBOX_SLICE_MS;
-    /* The other work has had its turn only if the precedence had ended before the last slice did.
-     */
-    if (inbox->left_boot_ms != 0 && inbox->left_boot_ms >= inbox->precedence_end_boot_ms)
+    if (inbox->left_boot_ms != 0 && inbox->has_yielded)
         inbox->precedence_end_boot_ms =
             now_boot_ms + min_u64(INBOX_PRECEDENCE_FACTOR * (now_boot_ms - inbox->left_boot_ms),
                                   INBOX_PRECEDENCE_MS_MAX);
+    inbox->has_yielded = false;
     return true;
 }
 
@@ -112,9 +112,11 @@ bool inbox_is_empty(const struct inbox *inbox)
     return true;
 }
 
-bool inbox_has_precedence(const struct inbox *inbox, boot_ms_t now_boot_ms)
+bool inbox_takes_precedence(struct inbox *inbox, boot_ms_t now_boot_ms)
 {
-    return now_boot_ms < inbox->precedence_end_boot_ms && !inbox_is_empty(inbox);
+    const bool takes = now_boot_ms < inbox->precedence_end_boot_ms && !inbox_is_empty(inbox);
+    inbox->has_yielded |= !takes;
+    return takes;
 }
 
 uint64_t inbox_dropped_count(const struct inbox *inbox)

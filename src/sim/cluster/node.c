@@ -206,7 +206,7 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     effects_clear(&sim->effects);
     const struct instant now = node_now(sim, node);
     struct event input = *event;
-    input.has_backlog = inbox_has_precedence(node->inbox, now.boot_ms);
+    input.has_backlog = !input.pauses_control && inbox_takes_precedence(node->inbox, now.boot_ms);
     core_step(node->core, now, &input, &sim->effects);
     node_use_cpu(sim, node, 1);
     sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);

@@ -85,7 +85,7 @@ START_TEST(a_lasting_backlog_leaves_other_work_a_fifth_of_the_time)
     const uint64_t turn_ms = _i == 0 ? 50 : 1000, duration_ms = 60000;
     uint64_t turns_count = 0;
     for (boot_ms_t now_boot_ms = BUSY_MS; now_boot_ms < BUSY_MS + duration_ms;) {
-        const bool has_turn = !inbox_has_precedence(inbox, now_boot_ms);
+        const bool has_turn = !inbox_takes_precedence(inbox, now_boot_ms);
         turns_count += has_turn;
         now_boot_ms += has_turn ? turn_ms : 1;
         ck_assert(defer(now_boot_ms, 1, WIRE_MESSAGE_BATCH));
@@ -100,13 +100,16 @@ START_TEST(a_lasting_backlog_leaves_other_work_a_fifth_of_the_time)
 }
 END_TEST
 
-START_TEST(an_empty_inbox_has_no_precedence)
+/* In a busy iteration, the driver pauses the controllers and does not ask. */
+START_TEST(precedence_needs_a_backlog_and_an_earlier_turn_of_the_controllers)
 {
+    const bool had_turn = _i == 0;
     ck_assert(defer(BUSY_MS, 2, WIRE_MESSAGE_BATCH));
+    ck_assert(!had_turn || !inbox_takes_precedence(inbox, BUSY_MS));
     ck_assert_uint_eq(take(BUSY_MS + 100), 1);
-    ck_assert(inbox_has_precedence(inbox, BUSY_MS + 100));
+    ck_assert(inbox_takes_precedence(inbox, BUSY_MS + 100) == had_turn);
     ck_assert_uint_eq(take(BUSY_MS + 100), 2);
-    ck_assert(!inbox_has_precedence(inbox, BUSY_MS + 100));
+    ck_assert(!inbox_takes_precedence(inbox, BUSY_MS + 100));
 }
 END_TEST
 
@@ -119,7 +122,8 @@ int main(void)
     tcase_add_test(tcase, a_flood_displaces_only_the_oldest_of_its_class);
     tcase_add_test(tcase, stale_datagrams_are_dropped);
     tcase_add_loop_test(tcase, a_lasting_backlog_leaves_other_work_a_fifth_of_the_time, 0, 2);
-    tcase_add_test(tcase, an_empty_inbox_has_no_precedence);
+    tcase_add_loop_test(tcase, precedence_needs_a_backlog_and_an_earlier_turn_of_the_controllers, 0,
+                        2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
