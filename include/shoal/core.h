@@ -522,9 +522,9 @@ json_t *core_workload_status(struct core *core, const uint8_t workload_uid[stati
  * each call processes at most `steps_max` objects and workloads. */
 bool core_refresh_services(struct core *core, size_t steps_max);
 const struct services *core_services(struct core *core);
-/* The same for a reader of specs and addresses. Pods and endpoints may be outdated, because many
- * of them change at once when nodes fail. */
-const struct services *core_service_objects(struct core *core);
+/* Returns the table without a refresh, or NULL unless its specs and addresses are current. Its pods
+ * and endpoints may be outdated: after many nodes fail, refreshing those takes long. */
+const struct services *core_service_objects(const struct core *core);
 /* Read this before refreshing the Services, and pass it to EVENT_ROUTED once they are installed. An
  * EFFECT_SERVICES follows each increase. */
 uint64_t core_routing_sequence(const struct core *core);

@@ -76,7 +76,9 @@ void service_links_add(const struct agent *agent, struct podspec *podspec)
 {
     struct model_pod *spec = &podspec->spec;
     struct links links = {.podspec = podspec};
+    const struct services *services = core_service_objects(agent->core);
     if (spec->fields.enable_service_links)
-        services_each(core_service_objects(agent->core), spec->namespace_name, put_service, &links);
+        services_each(services != NULL ? services : core_services(agent->core),
+                      spec->namespace_name, put_service, &links);
     podspec_add_variables(podspec, links.env, links.count);
 }

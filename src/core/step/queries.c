@@ -289,9 +289,9 @@ const struct services *core_services(struct core *core)
     return core->services;
 }
 
-const struct services *core_service_objects(struct core *core)
+const struct services *core_service_objects(const struct core *core)
 {
-    return services_have_changed_objects(core->services) ? core_services(core) : core->services;
+    return services_have_changed_objects(core->services) ? NULL : core->services;
 }
 
 struct policy_result core_network_policies(struct core *core, struct arena *arena)

@@ -16,7 +16,8 @@
 
 /* Bounds the burst of probes when a node joins a large cluster. */
 #define ROUNDS_MAX 16
-/* A trial without any response ends after 3 s. Late responses count until then. */
+/* A trial without any response ends after 3 s, plus the waits below. Late responses count until
+ * then. */
 #define ATTEMPT_MS   200
 #define ATTEMPTS_MAX 15
 /* A node whose timer is late lacks CPU, and would only add to its load by repeating requests. It
