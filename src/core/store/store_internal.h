@@ -172,6 +172,8 @@ struct timer {
 struct reads {
     struct trail trail;
     uint64_t hidden_count;
+    /* Where recent keys were found, by their hash. Each change of a pod looks up the same few. */
+    struct index_at key_hints[128];
 };
 
 enum share_kind { SHARE_OBJECTS, SHARE_BYTES, SHARE_KINDS_COUNT };

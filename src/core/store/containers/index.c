@@ -167,6 +167,14 @@ struct index_at index_lower(const struct index *index, const void *probe)
     return *index->finger;
 }
 
+struct index_at index_lower_near(const struct index *index, const void *probe,
+                                 struct index_at *hint)
+{
+    if (!search_near(index, probe, hint))
+        *hint = index_lower(index, probe);
+    return *hint;
+}
+
 uint32_t index_get(const struct index *index, struct index_at at)
 {
     if (at.run >= index->runs_count || at.offset >= index->runs[at.run]->count)

@@ -65,6 +65,9 @@ void index_insert(struct index *index, const void *item, uint32_t id);
 void index_remove(struct index *index, const void *item, uint32_t id);
 /* Returns the position of the first item that is not less than `probe`. */
 struct index_at index_lower(const struct index *index, const void *probe);
+/* The same, but in O(1) if `*hint` is still the result. It may have any value, and is updated. */
+struct index_at index_lower_near(const struct index *index, const void *probe,
+                                 struct index_at *hint);
 /* Returns the item equal to `probe`, or `INDEX_NONE`. */
 uint32_t index_find(const struct index *index, const void *probe);
 /* Returns the item at `at`, or `INDEX_NONE` at the end. */

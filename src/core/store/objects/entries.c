@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -319,7 +320,9 @@ static uint32_t first(const struct store *store, const char *key, bool deleted)
 {
     struct entry_probe probe = {
         .key = key, .deleted = deleted, .hlc = UINT64_MAX, .node = UINT64_MAX};
-    uint32_t id = index_get(&store->entries_by_key, index_lower(&store->entries_by_key, &probe));
+    const struct index *index = &store->entries_by_key;
+    const size_t hint = hash64(key, strlen(key), deleted) % ARRAY_LENGTH(store->reads->key_hints);
+    uint32_t id = index_get(index, index_lower_near(index, &probe, &store->reads->key_hints[hint]));
     if (id == INDEX_NONE || !string_equal(entry_at(store, id)->head->view.key, key))
         return INDEX_NONE;
     return id;

@@ -70,6 +70,9 @@ static void check_lower(const struct index *index, const bool *present, uint32_t
         expected++;
     ck_assert_uint_eq(index_get(index, index_lower(index, &probe)),
                       expected < VALUES_MAX ? expected : INDEX_NONE);
+    static struct index_at hints[7]; /* Left by other probes and earlier states. */
+    ck_assert_uint_eq(index_get(index, index_lower_near(index, &probe, &hints[probe % 7])),
+                      expected < VALUES_MAX ? expected : INDEX_NONE);
     ck_assert_uint_eq(index_find(index, &probe),
                       probe < VALUES_MAX && present[probe] ? probe : INDEX_NONE);
 }
