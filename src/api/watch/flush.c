@@ -15,9 +15,9 @@
 
 #define LIMIT_US 40000
 
-/* Computed changes of kinds without a watch get 2% of the agent's time, and can save it up for a
+/* Computed changes of kinds without a watch get 1% of the agent's time, and can save it up for a
  * burst. */
-#define UNWATCHED_US_PER_MS 20
+#define UNWATCHED_US_PER_MS 10
 
 void changes_render(struct api *api, struct note *note)
 {
