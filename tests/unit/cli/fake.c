@@ -1,7 +1,7 @@
 #include "tests/unit/cli/fake.h"
 
-#include <dirent.h>
 #include <errno.h>
+#include <ftw.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -342,15 +342,15 @@ static char directory[64];
 static char paths[16][256];
 static size_t paths_count;
 
-/* Removes the temporary directory, including files that commands created. */
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
+{
+    return remove(path);
+}
+
+/* Removes the temporary directory, including what commands created. */
 static void remove_files(void)
 {
-    DIR *files = opendir(directory);
-    for (struct dirent *entry; files != NULL && (entry = readdir(files)) != NULL;)
-        (void)unlinkat(dirfd(files), entry->d_name, 0);
-    if (files != NULL)
-        closedir(files);
-    (void)rmdir(directory);
+    (void)nftw(directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
 }
 
 const char *fake_directory(void)

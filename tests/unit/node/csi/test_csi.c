@@ -171,7 +171,7 @@ static void teardown(void)
     uv_close((uv_handle_t *)&ticker, NULL);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
-    (void)dirtree_remove(AT_FDCWD, dir);
+    ck_assert(chdir("/tmp") == 0 && dirtree_remove(AT_FDCWD, strrchr(dir, '/') + 1) == 0);
     buf_fini(&calls);
     buf_fini(&path);
 }
