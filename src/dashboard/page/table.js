@@ -7,7 +7,7 @@ import { scope } from './session.js';
 import { keyOf } from './store.js';
 
 const VIRTUALIZE_ABOVE = 100;
-const CHUNK_ROWS = 10; // The rendered range moves by this many rows, and extends this far beyond the viewport.
+const CHUNK_ROWS = 5; // The rendered range moves by this many rows, and extends this far beyond the viewport.
 
 function useVisibleRange(count) {
   const container = useRef(null);
@@ -30,21 +30,31 @@ function useVisibleRange(count) {
     : { container, virtual, first: 0, last: count, above: 0, below: 0 };
 }
 
+// Returns the rows from `first` to `last`. While `props` stays the same, as it does during scrolling, a row that was already
+// visible is reused, so that Preact skips it.
+function useRows(props, first, last, render) {
+  const cache = useRef({});
+  const old = cache.current;
+  const rows = props.items.slice(first, last).map((item, offset) => (old.props === props && old.rows[first + offset - old.first]) || render(item, first + offset));
+  cache.current = { props, first, rows };
+  return rows;
+}
+
 const Spacer = ({ height }) => (height > 0 ? html`<tr class="spacer" aria-hidden="true"><td style=${{ height: `${height}px` }}></td></tr>` : '');
 
 // `columns` is an array of [title, relative width, function that renders an item's cell]; false entries are omitted. A title that
 // starts with ">" is right-aligned. A cell whose value is unknown shows a placeholder.
-export function Table({ columns: given, items, identify = keyOf }) {
+export function Table(props) {
+  const { columns: given, items, identify = keyOf } = props;
   const { container, virtual, updateRange, first, last, above, below } = useVisibleRange(items.length);
   const columns = given.filter(Boolean).map(([title, weight, cell]) => ({ name: title.replace('>', ''), align: title[0] === '>' ? 'number' : '', weight, cell }));
   const totalWeight = columns.reduce((sum, { weight }) => sum + weight, 0);
+  const rows = useRows(props, first, last, (item, index) => html`<tr key=${identify(item)} role="row" aria-rowindex=${index + 2}>${columns.map(({ name, align, cell }) =>
+    html`<td role="cell" class=${align} data-name=${name}>${known(() => cell(item))}</td>`)}</tr>`);
   return html`<div ref=${container} class=${virtual ? 'virtual' : ''} tabindex=${virtual ? 0 : undefined} onScroll=${updateRange}><table role="table" aria-rowcount=${items.length + 1}>
     <colgroup>${columns.map(({ weight }) => html`<col style=${{ width: `${(100 * weight) / totalWeight}%` }} />`)}</colgroup>
     <thead><tr role="row">${columns.map(({ name, align }) => html`<th scope="col" role="columnheader" class=${align}>${name}</th>`)}</tr></thead>
-    <tbody><${Spacer} key="above" height=${above} />
-      ${items.slice(first, last).map((item, index) => html`<tr key=${identify(item)} role="row" aria-rowindex=${first + index + 2}>${columns.map(({ name, align, cell }) =>
-        html`<td role="cell" class=${align} data-name=${name}>${known(() => cell(item))}</td>`)}</tr>`)}
-      <${Spacer} key="below" height=${below} /></tbody></table></div>`;
+    <tbody><${Spacer} key="above" height=${above} />${rows}<${Spacer} key="below" height=${below} /></tbody></table></div>`;
 }
 
 export const nameColumn = (weight = 3) => ['Name', weight, link];
