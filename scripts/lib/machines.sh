@@ -31,6 +31,7 @@ machines_begin() {
     [[ -z $MACHINES_RUN ]] || die "a run is already open: $MACHINES_RUN"
     _machines_pick_home
     machines_sweep
+    machines_need_space 0
     MACHINES_RUN=$1-$$-$RANDOM
     MACHINES_DIR=$MACHINES_HOME/$MACHINES_RUN
     mkdir -p "$MACHINES_DIR/machines"
@@ -39,8 +40,20 @@ machines_begin() {
     trap _machines_on_exit EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
-    (($(df --output=pcent "$MACHINES_DIR" | tr -dc 0-9) < 75)) ||
-        die "nodes refuse copies on a disk as full as that of $MACHINES_HOME; set SHOAL_MACHINES to a directory on an emptier one"
+}
+
+# machines_need_space SIZE_MIB: exits unless the machines, which share one disk, can write this much.
+machines_need_space() { _machines_check_space "$1" || exit 1; }
+
+# Nodes begin to refuse work at 2.5 times their reserve, which is a tenth of the disk and at most 10 GiB (ADR 0266).
+_machines_check_space() {
+    local -i used_mib free_mib reserve_mib needed_mib
+    read -r used_mib free_mib < <(df --block-size=1M --output=used,avail "$MACHINES_HOME" | tail -n 1)
+    reserve_mib=$(((used_mib + free_mib) / 10))
+    needed_mib=$(($1 + (reserve_mib < 10240 ? reserve_mib : 10240) * 5 / 2))
+    ((free_mib < needed_mib)) || return 0
+    warn "$MACHINES_HOME has $free_mib MiB free, and the nodes need $needed_mib MiB; set SHOAL_MACHINES to a directory on an emptier disk"
+    return 1
 }
 
 # machines_open RUN: attaches to a run that another process created.
@@ -76,6 +89,7 @@ machines_sweep() {
 _machines_on_exit() {
     local -i status=$?
     trap - EXIT INT TERM HUP
+    ((status == 0)) || _machines_check_space 0 || true # A test that has filled the disk only reports a timeout.
     machines_destroy || status=1
     exit "$status"
 }

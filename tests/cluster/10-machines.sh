@@ -50,3 +50,19 @@ case_a_killed_script_leaves_machines_that_the_next_one_sweeps() {
     expect_equal "runs after the sweep" "" "$(machines_list_runs)"
     expect_equal "cgroups of it" "" "$(find /sys/fs/cgroup -maxdepth 3 -name "$run")"
 }
+
+case_a_run_reports_that_the_disk_is_too_full() {
+    local disk=$MACHINES_DIR/small
+    # run_on_small_disk COMMAND: runs it in a run whose disk has 100 MiB, so that nodes need 25 MiB to be free.
+    run_on_small_disk() {
+        SHOAL_MACHINES=$disk unshare --mount bash -c 'set -euo pipefail
+            source "$1/scripts/lib/common.sh"; source "$1/scripts/lib/machines.sh"
+            mount -t tmpfs -o size=100M small "$SHOAL_MACHINES"; machines_begin small; eval "$2"' _ "$SHOAL_ROOT" "$1"
+    }
+    mkdir "$disk"
+    run_on_small_disk 'machines_need_space 70'
+    expect_fail 1 run_on_small_disk 'machines_need_space 80'
+    expect_match "too little space to start" "100 MiB free, and the nodes need 105 MiB" "$output"
+    expect_fail 3 run_on_small_disk 'fallocate -l 80M "$MACHINES_DIR/data"; exit 3'
+    expect_match "a failure on a full disk" "20 MiB free, and the nodes need 25 MiB" "$output"
+}
