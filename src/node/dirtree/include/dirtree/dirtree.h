@@ -10,9 +10,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Removes `name` in `dir_fd` recursively; it need not exist. Clears immutable and append-only
- * flags. If an entry cannot be removed, removes the rest and returns -1 with errno, such as EBUSY
- * for a mount point. Nothing else may write to the tree meanwhile. */
+/* Removes `name`, which is relative to `dir_fd`, recursively; it need not exist. Clears immutable
+ * and append-only flags. If an entry cannot be removed, removes the rest and returns -1 with errno,
+ * such as EBUSY for a mount point. Nothing else may write to the tree meanwhile. */
 int dirtree_remove(int dir_fd, const char *name);
 
 /* Removes everything in `dir_fd`, including entries added during the call. Returns 0 once it is
