@@ -77,8 +77,7 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
     if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
                                     &key))
         return error_set(error, ERROR_UNAVAILABLE,
-                         "%s is encrypted with key %016" PRIx64
-                         ", which this cluster does not have",
+                         "%s is encrypted with key %016" PRIx64 ", which this node does not have",
                          location->name, fingerprint);
     sealed.data += DATA_KEY_FINGERPRINT_BYTES;
     sealed.size_bytes -= DATA_KEY_FINGERPRINT_BYTES;

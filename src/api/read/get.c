@@ -1,7 +1,9 @@
 /* Serves gets of single objects. */
 
+#include "api/vault.h"
 #include "base/bytes.h"
 #include "model/custom/definition.h"
+#include "src/api/changes/notes.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/read/read.h"
@@ -28,6 +30,21 @@ static bool takes_text(struct api_request *request, const struct view *view, str
            !present_has_diagnostics(request, view->kind, item.text->key);
 }
 
+/* Responds with a failure and returns true if a value of the Secret could not be decrypted. */
+static bool reject_unreadable(struct api_request *request, const struct view *view, json_t *secret)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    json_auto_t *part = json_pack("{s:O*}", "data", json_object_get(secret, "data"));
+    if (vault_open(&request->api->host, note_key_of(view->kind, secret, key), part, &error) == 0)
+        return false;
+    const bool lacks_key = error.code == ERROR_UNAVAILABLE;
+    respond_failure(
+        request, lacks_key ? 503 : 500, lacks_key ? "ServiceUnavailable" : "InternalError", NULL,
+        "%s; if no other node can read the Secret, delete it and create it again", error.message);
+    return true;
+}
+
 /* Takes ownership of `item`. */
 static void send_found(struct api_request *request, const struct view *view, struct presented item)
 {
@@ -41,6 +58,10 @@ static void send_found(struct api_request *request, const struct view *view, str
         return;
     }
     json_t *json = view_tree(view, request->api, item);
+    if (view->kind->sealed && view_is_plain(view) && reject_unreadable(request, view, json)) {
+        json_decref(json);
+        return;
+    }
     quarantine_warn(request, json);
     if (!view->partial)
         json = present_diagnostics(request, view->kind, json);

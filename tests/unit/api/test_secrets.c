@@ -4,6 +4,8 @@
 
 #include "base/base64.h"
 #include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
 #include "tests/unit/api/client.h"
 #include "tests/unit/core/existing_object.h"
 
@@ -129,9 +131,39 @@ START_TEST(without_a_key_nothing_is_written_or_shown)
     again("GET", SECRETS "/db", NULL, 404);
     rig.data_key = 1;
     again("POST", SECRETS, SECRET(""), 201);
-    rig.data_key = rig.data_key_first = 2; /* Without the key, the value must be invalid base64. */
+    rig.data_key = rig.data_key_first = 2;
+    again("GET", SECRETS "/db", NULL, 503);
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "password is encrypted with key"));
+    rig.data_key_first = 1;
     again("GET", SECRETS "/db", NULL, 200);
-    ck_assert_int_eq(value_of("password")[0], '!');
+    ck_assert_str_eq(value_of("password"), VALUE);
+}
+END_TEST
+
+/* One such Secret must not keep clients from listing the others. */
+START_TEST(a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written)
+{
+    again("POST", SECRETS, SECRET(""), 201);
+    rig.data_key = rig.data_key_first = 2;
+    again("GET", SECRETS, NULL, 200);
+    json_t *item = json_array_get(json_object_get(response.json, "items"), 0);
+    ck_assert(!base64_is_valid(field_text(item, "data.password")));
+    buf_auto_t text = BUF_INIT;
+    model_json_write(item, &text);
+    again("PUT", SECRETS "/db", buf_text(&text), 400);
+}
+END_TEST
+
+START_TEST(an_unreadable_secret_can_be_replaced_or_deleted)
+{
+    again("POST", SECRETS, SECRET(""), 201);
+    rig.data_key = rig.data_key_first = 2;
+    again("PUT", SECRETS "/db", SECRET(""), 200);
+    again("GET", SECRETS "/db", NULL, 200);
+    ck_assert_str_eq(value_of("password"), VALUE);
+    rig.data_key = rig.data_key_first = 3;
+    again("DELETE", SECRETS "/db", NULL, 200);
+    again("GET", SECRETS "/db", NULL, 404);
 }
 END_TEST
 
@@ -177,6 +209,9 @@ int main(void)
     tcase_add_test(tcase, server_side_apply_compares_plain_values);
     tcase_add_test(tcase, patches_see_the_plain_object);
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
+    tcase_add_test(tcase,
+                   a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written);
+    tcase_add_test(tcase, an_unreadable_secret_can_be_replaced_or_deleted);
     tcase_add_test(tcase, a_secret_may_hold_a_token_of_an_account);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
