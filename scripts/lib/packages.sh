@@ -127,11 +127,15 @@ packages_source() {
 }
 
 # packages_conda DIR SPEC...: installs programs that Debian lacks from conda-forge into DIR/bin. Requires micromamba.
-packages_conda() {
+# Concurrent tests share these directories, so each waits until another has finished installing.
+packages_conda() (
+    mkdir -p "$SHOAL_CACHE"
+    exec {lock}>>"$SHOAL_CACHE/conda.lock"
+    flock "$lock"
     [[ ! -d $1/bin ]] || return 0
     command -v micromamba >/dev/null || die "$2 comes from conda-forge: install micromamba, or pass the program as an argument"
     quietly "$SHOAL_CACHE/conda.log" micromamba create -y -p "$1" -c conda-forge "${@:2}"
-}
+)
 
 # package_depends NAME: prints the first dependency of the metapackage NAME.
 package_depends() { _packages_dependencies "$1" | awk 'NR == 1'; }
