@@ -555,13 +555,11 @@ static const struct {
 START_TEST(probe_failures_have_a_reason)
 {
     struct rig_spec spec;
+    /* Port 7777 (0x1E61) responds with garbage, and 7778 never responds. The server starts last. */
     rig_script(&rig, &spec, 1,
-               "(while :; do echo garbage | nc -l -p 7777; done) & (while :; do nc -l -p 7778 "
-               "</dev/zero >/dev/null; done) & "
-               "nc -l -p 7778 & sleep 0.2; " SERVER);
-    if (broken[_i].port == 7778) /* Accepts connections but never responds. */
-        spec.argv[2] = "mkfifo /f 2>/dev/null; /bin/busybox mkfifo /f; sleep 77 > /f & nc -l -p "
-                       "7778 < /f & " SERVER;
+               "(while :; do echo garbage | nc -l -p 7777; done) & sleep 77 | nc -l -p 7778 & "
+               "until [ $(cat /proc/net/tcp* | grep -c ':1E6[12] 0*:0000 0A') = 2 ]; do "
+               "sleep 0.01; done; " SERVER);
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
     spec.containers[0].liveness_probe = (struct runtime_probe){.action = {.kind = broken[_i].kind,
                                                                           .path = broken[_i].path,
