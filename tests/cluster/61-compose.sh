@@ -188,19 +188,19 @@ services:
     command: httpd -f -p 8000 -h /site
     init: true
     volumes: ["site:/site"]
-    ports: ["8081:8000"]
+    ports: ["8191:8000"] # Only this case uses the port, because a tenant cannot take one that had another owner.
 secrets: {token: {environment: TOKEN}}
 volumes: {site: {}}
 YAML
-    expect_match "the URL" 'web +http://[0-9.]+:8081' "$(compose_editor up)"
-    expect_soon 20 "the page" eval '[[ $(machine_exec m6 curl -sS -m 5 http://m3:8081/) == herring ]]'
+    expect_match "the URL" 'web +http://[0-9.]+:8191' "$(compose_editor up)"
+    expect_soon 20 "the page" eval '[[ $(machine_exec m6 curl -sS -m 5 http://m3:8191/) == herring ]]'
     before=$(compose_editor get pods -o name)
     compose_editor up
     compose_editor up --no-build
     expect_equal "the pods" "$before" "$(compose_editor get pods -o name)"
-    compose_write two <<<'{services: {other: {SERVER, ports: ["8081:80"]}}}'
+    compose_write two <<<'{services: {other: {SERVER, ports: ["8191:80"]}}}'
     expect_fail 1 compose_run two up
-    expect_match "a port that is taken" 'port 8081 is in use' "$output"
+    expect_match "a port that is taken" 'port 8191 is in use' "$output"
     compose_editor down --volumes
     expect_equal "what is left" '' "$(machine_exec m1 shoal get deployment,service,secret,pvc -n team -o name 2>/dev/null)"
 }
