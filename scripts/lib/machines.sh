@@ -48,6 +48,7 @@ machines_need_space() { _machines_check_space "$1" || exit 1; }
 # Nodes begin to refuse work at 2.5 times their reserve, which is a tenth of the disk and at most 10 GiB (ADR 0266).
 _machines_check_space() {
     local -i used_mib free_mib reserve_mib needed_mib
+    [[ -d $MACHINES_HOME ]] || return 0 # The last run removes it.
     read -r used_mib free_mib < <(df --block-size=1M --output=used,avail "$MACHINES_HOME" | tail -n 1)
     reserve_mib=$(((used_mib + free_mib) / 10))
     needed_mib=$(($1 + (reserve_mib < 10240 ? reserve_mib : 10240) * 5 / 2))
