@@ -140,6 +140,16 @@ START_TEST(without_a_key_nothing_is_written_or_shown)
 }
 END_TEST
 
+START_TEST(a_corrupt_value_is_an_internal_error)
+{
+    rig_store(&rig, "secrets/default/db",
+              "{\"apiVersion\":\"v1\",\"data\":{\"password\":\"!AAAA\"},\"kind\":\"Secret\","
+              "\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"}}");
+    again("GET", SECRETS "/db", NULL, 500);
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "password is corrupt"));
+}
+END_TEST
+
 /* One such Secret must not keep clients from listing the others. */
 START_TEST(a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written)
 {
@@ -209,6 +219,7 @@ int main(void)
     tcase_add_test(tcase, server_side_apply_compares_plain_values);
     tcase_add_test(tcase, patches_see_the_plain_object);
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
+    tcase_add_test(tcase, a_corrupt_value_is_an_internal_error);
     tcase_add_test(tcase,
                    a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written);
     tcase_add_test(tcase, an_unreadable_secret_can_be_replaced_or_deleted);
