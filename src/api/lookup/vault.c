@@ -141,7 +141,7 @@ static int convert_all(const struct api_host *host, const char *key, json_t *obj
     }
     location =
         (struct location){.host = host, .key = key, .map = "annotations", .name = LAST_APPLIED};
-    convert_one(&location, annotations, convert, error);
+    convert_one(&location, annotations, convert, convert == seal_value ? error : &ERROR_INIT);
     return error->code == ERROR_NONE ? 0 : -1;
 }
 

@@ -35,8 +35,7 @@ static bool reject_unreadable(struct api_request *request, const struct view *vi
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
-    json_auto_t *part = json_pack("{s:O*}", "data", json_object_get(secret, "data"));
-    if (vault_open(&request->api->host, note_key_of(view->kind, secret, key), part, &error) == 0)
+    if (vault_open(&request->api->host, note_key_of(view->kind, secret, key), secret, &error) == 0)
         return false;
     const bool lacks_key = error.code == ERROR_UNAVAILABLE;
     respond_failure(

@@ -2,9 +2,11 @@
 #include <check.h>
 #include <string.h>
 
+#include "api/vault.h"
 #include "base/base64.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "tests/unit/api/client.h"
 #include "tests/unit/core/existing_object.h"
@@ -150,6 +152,24 @@ START_TEST(a_corrupt_value_is_an_internal_error)
 }
 END_TEST
 
+/* A patch keeps the annotation. Pods, Ingresses and backups read the Secret through vault_open().
+ */
+START_TEST(a_secret_is_usable_again_once_its_values_are_replaced)
+{
+    again("POST", SECRETS, SECRET(""), 201);
+    rig.data_key = rig.data_key_first = 2;
+    response_free(&response);
+    ask(&rig, "PATCH", SECRETS "/db", "application/merge-patch+json",
+        "{\"data\":{\"password\":\"AAAA\"}}", &response);
+    ck_assert_int_eq(response.status, 200);
+    const struct api_host host = {.context = &rig, .keys = &rig.host.keys};
+    ck_assert_int_eq(applied()[0], '!');
+    json_auto_t *stored = model_body_parse(existing_object(rig.core, "secrets/default/db").body);
+    ck_assert_int_eq(vault_open(&host, "secrets/default/db", stored, &ERROR_INIT), 0);
+    ck_assert_str_eq(field_text(stored, "data.password"), "AAAA");
+}
+END_TEST
+
 /* One such Secret must not keep clients from listing the others. */
 START_TEST(a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written)
 {
@@ -219,6 +239,7 @@ int main(void)
     tcase_add_test(tcase, server_side_apply_compares_plain_values);
     tcase_add_test(tcase, patches_see_the_plain_object);
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
+    tcase_add_test(tcase, a_secret_is_usable_again_once_its_values_are_replaced);
     tcase_add_test(tcase, a_corrupt_value_is_an_internal_error);
     tcase_add_test(tcase,
                    a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written);

@@ -19,7 +19,8 @@
 int vault_seal(const struct api_host *host, const char *key, struct bytes canonical,
                struct buf *sealed, struct error *error);
 /* Decrypts the values in place. Values that cannot be decrypted stay sealed, and `error` names the
- * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. Removes the
+ * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. If the
+ * annotation stays sealed, that is no error, because the values are usable without it. Removes the
  * mark of a rotation (model/object/reseal.h). */
 int vault_open(const struct api_host *host, const char *key, json_t *object, struct error *error);
 
