@@ -193,7 +193,9 @@ static void write_head(struct client *client, const struct client_request *reque
     buf_auto_t head = BUF_INIT;
     begin_head(client, request->method, request->path, request->websocket_protocol, &head);
     buf_printf(&head, "Accept: application/json;%s\r\n",
-               request->wants_table ? "as=Table;v=v1;g=meta.k8s.io" : "shoal=diagnostics");
+               request->wants_table      ? "as=Table;v=v1;g=meta.k8s.io"
+               : request->wants_metadata ? "as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
+                                         : "shoal=diagnostics");
     if (client->asks)
         buf_append_text(&head, MODEL_CONFIRM_HEADER ": " MODEL_CONFIRM_VALUE "\r\n");
     (void)http1_request_field(&head, "Content-Type", request->content_type);

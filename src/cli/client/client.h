@@ -23,7 +23,8 @@ struct client_request {
     const char *method;
     const char *path; /* Request path, including the query string. */
     const char *content_type;
-    bool wants_table; /* Asks for a meta.k8s.io/v1 Table instead of objects. */
+    bool wants_table;    /* Asks for a meta.k8s.io/v1 Table instead of objects. */
+    bool wants_metadata; /* Asks for the PartialObjectMetadata of one object. */
     struct bytes body;
     const json_t *json; /* Alternative to `body`. */
     /* Alternative to `body`: appends the next piece to `chunk`, or nothing at the end. Returning -1
