@@ -201,6 +201,35 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     machine_exec "$spare" shoal admin state save /var/lib/shoal/second --data-dir /var/lib/shoal
 }
 
+case_secrets_whose_key_is_lost_are_restored_or_rewritten() {
+    local name
+    discard_cluster
+    machines_make 2
+    cluster_start 1
+    for name in restored rewritten; do
+        machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Secret
+metadata: {name: $name, annotations: {kubectl.kubernetes.io/last-applied-configuration: '{}'}}
+stringData: {password: sesame}
+YAML
+    done
+    machine_exec m1 shoal admin state save /var/lib/shoal/saved-open
+    machine_exec m1 shoal admin state save /var/lib/shoal/saved-keys --with-keys
+    machine_power_off m1
+    cp -- "$(machine_dir m1)"/disk/var-lib-shoal/saved-* "$(machine_dir m2)/disk/var-lib-shoal/"
+    expect_fail 3 machine_exec m2 shoal admin state restore /var/lib/shoal/saved-open
+    machine_agent_start m2
+    cluster_await_agent m2
+    expect_fail 1 machine_exec m2 shoal get secret restored -o json
+    expect_match "the reason" 'which this node does not have' "$output"
+    machine_exec m2 shoal restore /var/lib/shoal/saved-keys secret/restored --overwrite
+    machine_exec m2 shoal patch secret rewritten -p '{"data": {"password": "bmV3"}}'
+    expect_equal "the restored value" sesame "$(machine_exec m2 shoal get secret restored -o json | jq -r '.data.password | @base64d')"
+    machine_exec m2 shoal admin state save /var/lib/shoal/saved-later --with-keys
+    expect_no_match "a later backup" 'cannot be decrypted' "$(machine_exec m2 shoal restore /var/lib/shoal/saved-later --list)"
+}
+
 case_a_deleted_namespace_is_restored_into_the_running_cluster() {
     given_cluster
     machine_exec m1 shoal apply --ack all -f - <<'YAML'
