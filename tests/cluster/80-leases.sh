@@ -58,6 +58,8 @@ case_the_only_voter_waits_for_its_peer_after_a_boot() {
     machines_make 2
     cluster_start 2
     machine_exec m1 shoal create configmap first
+    # A new node gets the roster after half a second, and cannot confirm it before it is on disk.
+    expect_soon 10 "m2 has stored the roster" grep -q 'roster: epoch 1' "$(machine_log m2)"
     machine_power_off m1
     machine_power_on m1
     cluster_agent_start m1
