@@ -214,6 +214,8 @@ metadata: {name: $name, annotations: {kubectl.kubernetes.io/last-applied-configu
 stringData: {password: sesame}
 YAML
     done
+    machine_exec m1 shoal get secret restored -o json | jq '{apiVersion: "v1", kind: "ConfigMap",
+        metadata: {name: "owned", ownerReferences: [{apiVersion, kind} + (.metadata | {name, uid})]}}' | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal admin state save /var/lib/shoal/saved-open
     machine_exec m1 shoal admin state save /var/lib/shoal/saved-keys --with-keys
     machine_power_off m1
@@ -223,6 +225,14 @@ YAML
     cluster_await_agent m2
     expect_fail 1 machine_exec m2 shoal get secret restored -o json
     expect_match "the reason" 'which this node does not have' "$output"
+    # A backup without the values cannot repair the Secret, so its restore must stop before the workloads.
+    mkdir -p "$MACHINES_DIR/shared/keyless"
+    echo sesame >"$(machine_dir m2)/disk/var-lib-shoal/password"
+    machine_exec m2 shoal backup configure "$MACHINES_DIR/shared/keyless" --password-file /var/lib/shoal/password --schedule @yearly --force
+    expect_fail 1 machine_exec m2 shoal backup run
+    expect_fail 1 machine_exec m2 shoal restore --backup latest -n default --overwrite
+    expect_match "the reason" 'secret default/restored: .*which this node does not have' "$output"
+    machine_exec m2 shoal restore /var/lib/shoal/saved-keys configmap/owned --overwrite
     machine_exec m2 shoal restore /var/lib/shoal/saved-keys secret/restored --overwrite
     machine_exec m2 shoal patch secret rewritten -p '{"data": {"password": "bmV3"}}'
     expect_equal "the restored value" sesame "$(machine_exec m2 shoal get secret restored -o json | jq -r '.data.password | @base64d')"

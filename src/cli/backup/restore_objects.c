@@ -210,24 +210,15 @@ static int replace(const struct restore *restore, struct backup_object *object, 
     return 0;
 }
 
-/* Of a Secret, gets only the metadata, which works even if no node can decrypt the values. */
-static int get_current(const struct restore *restore, const struct backup_object *object,
-                       json_t **ret_current, struct error *error)
-{
-    const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
-    buf_auto_t path = BUF_INIT;
-    resource_path(kind, object->key.namespace_name, object->key.name, &path);
-    const struct client_request request = {
-        .method = "GET", .path = buf_text(&path), .wants_metadata = kind->sealed};
-    return client_call(restore->client, &request, ret_current, error);
-}
-
-/* No key will ever decrypt such a Secret, so one of the same name lets the restore continue. */
+/* No key will ever decrypt such a Secret, so only a readable one of the same name lets the restore
+ * continue. */
 static int skip_sealed(const struct restore *restore, struct backup_object *object,
                        struct error *error)
 {
+    const struct model_key *key = &object->key;
     json_auto_t *current = NULL;
-    if (get_current(restore, object, &current, error) < 0)
+    if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
+                     key->name, &current, error) < 0)
         return error->code != ERROR_NOT_FOUND
                    ? -1
                    : error_set(
@@ -286,7 +277,9 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
         !would_restore_definition(restore, object->json))
         return skip(restore, object,
                     "its CustomResourceDefinition does not exist; create it, and run this again");
-    if (get_current(restore, object, &current, error) < 0 && error->code != ERROR_NOT_FOUND)
+    if (resource_get_without_secrets(restore->client, backup_object_kind(restore->cli, object),
+                                     key->namespace_name, key->name, &current, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
         /* A user may be allowed to restore custom objects, but not to read their definition. */
         return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
     if (restore_write_usage(restore, object, &current, error) < 0)

@@ -108,8 +108,8 @@ static int rebind_owner(const struct restore *restore, const char *namespace_nam
     if (kind == NULL)
         return !is_custom_reference(reference);
     /* A custom object may be unreadable until the pods of its conversion webhook run. */
-    if (resource_get(restore->client, kind, namespace_name, field_text(reference, "name"), &owner,
-                     &failure) < 0)
+    if (resource_get_without_secrets(restore->client, kind, namespace_name,
+                                     field_text(reference, "name"), &owner, &failure) < 0)
         return failure.code == ERROR_NOT_FOUND || (kind->is_custom && restore->is_early)
                    ? 0
                    : error_set(error, failure.code, "%s", failure.message);
@@ -189,8 +189,8 @@ static int link_once(const struct restore *restore, struct backup_object *object
 {
     const struct model_key *key = &object->key;
     json_auto_t *current = NULL;
-    if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
-                     key->name, &current, error) < 0)
+    if (resource_get_without_secrets(restore->client, backup_object_kind(restore->cli, object),
+                                     key->namespace_name, key->name, &current, error) < 0)
         return error->code == ERROR_NOT_FOUND ? 0 : -1;
     json_auto_t *earlier = pending_owners(current), *owners = json_array(), *pending = json_array();
     json_array_extend(owners, field_at(current, "metadata.ownerReferences"));

@@ -279,3 +279,14 @@ int resource_get(struct client *client, const struct model_kind_info *kind,
     resource_path(kind, namespace_name, name, &path);
     return client_get(client, buf_text(&path), ret_object, error);
 }
+
+int resource_get_without_secrets(struct client *client, const struct model_kind_info *kind,
+                                 const char *namespace_name, const char *name, json_t **ret_object,
+                                 struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    resource_path(kind, namespace_name, name, &path);
+    const struct client_request request = {
+        .method = "GET", .path = buf_text(&path), .wants_metadata = kind->sealed};
+    return client_call(client, &request, ret_object, error);
+}

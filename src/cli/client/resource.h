@@ -64,6 +64,11 @@ int resource_select(struct client *client, const struct model_kind_info *kind,
 int resource_get(struct client *client, const struct model_kind_info *kind,
                  const char *namespace_name, const char *name, json_t **ret_object,
                  struct error *error);
+/* Like resource_get(), but gets only the metadata of a Secret, which succeeds even if the node
+ * cannot decrypt its values. */
+int resource_get_without_secrets(struct client *client, const struct model_kind_info *kind,
+                                 const char *namespace_name, const char *name, json_t **ret_object,
+                                 struct error *error);
 
 /* Returns the value of --namespace, or "default". */
 const char *resource_namespace(const struct cli_arguments *arguments);
