@@ -102,6 +102,12 @@ await() {
     done
 }
 
+# shuffle SEED: sorts lines by a hash, so that a seed gives the same order on every host, also to a subset of the lines.
+shuffle() {
+    python3 -c 'import hashlib, sys
+sys.stdout.writelines(sorted(sys.stdin, key=lambda line: hashlib.sha256(f"{sys.argv[1]} {line}".encode()).digest()))' "$1"
+}
+
 # quietly LOGFILE COMMAND...: runs COMMAND with its output in LOGFILE, and shows the end of the log if it fails.
 quietly() {
     local log=$1

@@ -1,11 +1,12 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2034 # The scripts that source this file read sim_nodes.
+# shellcheck disable=SC2034 # The scripts that source this file read its variables.
 # What the levels of scripts/test share: the builds with sanitizers, Meson's test suites, and parallel simulator runs.
 # Source it after common.sh and results.sh.
 
 jobs=$(nproc)
 # Each seed simulates six seconds of writes and faults, and then gives the cluster up to two minutes to converge.
 sim_nodes=20 sim_duration_s=6
+first_level_suites=(unit property golden fuzz seeds) # The suite `integration` joins them where containers can be created.
 
 export ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
@@ -30,17 +31,39 @@ build_fuzz() {
     ninja -C "$SHOAL_BUILD_FUZZ" -j "$jobs" "$@"
 }
 
-# meson_suites BUILD_DIRECTORY LOG_NAME OPTION...: runs `meson test`, as root if that is of use, and adds its results. It
+# meson_tests BUILD_DIRECTORY SUITE...: prints the names of the tests in these suites.
+meson_tests() {
+    meson introspect "$1" --tests |
+        jq -r '.[] | select(any(.suite[]; ltrimstr("shoal:") | IN($ARGS.positional[]))).name' --args "${@:2}"
+}
+
+# first_level_tests SUITE...: prints the tests of the release build in these suites, except for the slow ones.
+first_level_tests() { meson_tests "$SHOAL_BUILD_RELEASE" "$@" | grep -vxF -f "$SHOAL_ROOT/tests/unit/slow"; }
+
+# meson_run BUILD_DIRECTORY LOG_NAME ARGUMENT...: runs `meson test`, as root if that is of use, and adds its results. It
 # uses two processes per CPU, because many tests mostly wait.
-meson_suites() {
-    local build=$1 log=$2
-    local -a meson=(meson)
-    shift 2
-    ! can_create_containers || meson=(as_root "$(command -v meson)")
-    rm -f -- "$build/meson-logs/$log"-all.*
-    "${meson[@]}" test -C "$build" --no-rebuild --quiet --num-processes $((2 * jobs)) --setup all --logbase "$log" "$@" >/dev/null ||
-        results_failed_here=1
-    results_meson "$build" "$log-all"
+meson_run() {
+    local build=$1 log=$1/meson-logs/$2-all output=$results_dir/meson repeat result count name
+    local -a meson=(meson) options=(--no-rebuild --num-processes $((2 * jobs)) --setup all --logbase "$2")
+    repeat="${SHOAL_TEST_SEED:+SHOAL_TEST_SEED=$SHOAL_TEST_SEED }${CK_EXCLUDE_TAGS:+CK_EXCLUDE_TAGS=$CK_EXCLUDE_TAGS }"
+    repeat+="meson test -C ${build#"$SHOAL_ROOT"/} --setup all --verbose"
+    if ((EUID != 0)) && can_create_containers; then meson=(as_root "$(command -v meson)") repeat="sudo $repeat"; fi
+    rm -f -- "$log".*
+    results_running "meson test" "$output"
+    "${meson[@]}" test -C "$build" "${options[@]}" "${@:3}" >"$output" || results_failed_here=1
+    results_idle
+    python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$log.json" "$output" ||
+        { results_add failed 1 "meson test: nothing ran" && return 0; }
+    while read -r result count name; do
+        case $result in
+        skipped) results_skip "$name" ;;
+        passed) results_add passed "$count" "$name" ;;
+        failed)
+            results_add failed "$count" "$name" "$repeat $(printf %q "$name")"
+            results_excerpt "$name" "$output.${name//\//-}"
+            ;;
+        esac
+    done <"$output"
 }
 
 # sim_seeds FIRST COUNT COMMAND...: runs COUNT seeds of the simulator, divided among one process per CPU.

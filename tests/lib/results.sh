@@ -3,12 +3,19 @@
 #
 #   results_begin; results_run NAME COMMAND...; results_end
 #
-# results_end prints "N passed, N failed", with ", N skipped" if tests were left out, and
-# returns 1 if a test failed. A script that another script runs adds its
-# results to the file that SHOAL_RESULTS names, and only the outermost script prints the totals. It first repeats an
-# excerpt of each failure, because a CI service may keep only the end of the output.
+# results_end prints "N passed, N failed", with ", N skipped" if tests were left out, and returns 1 if a test failed.
+# Before that line, it prints an excerpt of each failure and the command that repeats it, because a CI service may keep
+# only the end of the output. A script that another script runs adds its results to the file that SHOAL_RESULTS names,
+# and only the outermost script prints the totals.
+#
+# The command that repeats a failure is the last line "repeat: COMMAND" of the test's output. Otherwise it is
+# $results_repeat, which is the command of the current script unless the caller sets it.
 
 RESULTS_EXCERPT_LINES=36 # For all failures together.
+RESULTS_PROGRESS_S=${SHOAL_PROGRESS_S:-20}
+
+results_repeat=${SUDO_USER:+sudo }$(realpath -s --relative-base="$SHOAL_ROOT" -- "$0")
+(($# == 0)) || results_repeat+=$(printf ' %q' "$@")
 
 results_begin() {
     results_outer=''
@@ -21,9 +28,35 @@ results_begin() {
     fi
 }
 
-# results_add passed|failed COUNT NAME
+# results_show_progress: prints what is running every RESULTS_PROGRESS_S seconds, until results_end or until the script
+# exits. The reporter is not a job of the script, so `wait` ignores it.
+results_show_progress() {
+    [[ -z $results_outer ]] || (_results_report_progress &)
+}
+
+_results_report_progress() {
+    local -i start_s=$SECONDS shown_s=$SECONDS
+    local file name log running
+    set +e
+    while sleep 0.5 && kill -0 $$ && [[ -e $SHOAL_RESULTS ]]; do
+        ((SECONDS - shown_s >= RESULTS_PROGRESS_S)) || continue
+        shown_s=$SECONDS running=''
+        for file in "$SHOAL_RESULTS".running.*; do
+            IFS=$'\t' read -r name log <"$file" || continue
+            running+="; $name$(tail -n 1 -- "$log" | tr -cd '[:print:]' | sed -E 's/ +/ /g; s/^ ?(.{1,60}).*/ (\1)/')"
+        done
+        printf '%s... %d min %d s%s%s\n' "$tone_dim" $(((SECONDS - start_s) / 60)) $(((SECONDS - start_s) % 60)) "$running" "$tone_off"
+    done 2>/dev/null
+}
+
+# results_running NAME LOG: names the work of this process in the progress reports, with the last line of LOG, until
+# results_idle.
+results_running() { printf '%s\t%s\n' "$1" "$2" >"$SHOAL_RESULTS.running.$BASHPID"; }
+results_idle() { rm -f -- "$SHOAL_RESULTS.running.$BASHPID"; }
+
+# results_add passed|failed COUNT NAME [REPEAT_COMMAND]
 results_add() {
-    printf '%s %s %s\n' "$1" "$2" "$3" >>"$SHOAL_RESULTS"
+    printf '%s %s %s\t%s\n' "$1" "$2" "$3" "${4:-$results_repeat}" >>"$SHOAL_RESULTS"
     [[ $1 == passed ]] || results_failed_here=1
 }
 
@@ -43,6 +76,7 @@ results_run() {
     local -i start_us status
     shift
     start_us=$(now_us)
+    results_running "$name" "$log"
     set +e
     (
         set -e
@@ -50,13 +84,14 @@ results_run() {
     ) >"$log" 2>&1
     status=$?
     set -e
+    results_idle
     if ((status == 0)); then
         results_add passed 1 "$name"
         printf '%sok%s %s (%s s)\n' "$tone_good" "$tone_off" "$name" "$(elapsed "$start_us")"
         grep '^figures: ' -- "$log" || true
     else
-        results_add failed 1 "$name"
-        _results_excerpt "$name ($(elapsed "$start_us") s, exit $status)" "$log" >"$SHOAL_RESULTS.excerpt.$(now_us).$BASHPID"
+        results_add failed 1 "$name" "$(sed -n 's/^repeat: //p' -- "$log" | tail -n 1)"
+        results_excerpt "$name ($(elapsed "$start_us") s, exit $status)" "$log"
         # A single write keeps the report together when tests run in parallel.
         cat <<<"${tone_bad}not ok$tone_off $name ($(elapsed "$start_us") s, exit $status)
 $(tail -n "${SHOAL_LOG_LINES:-60}" -- "$log" | sed 's/^/    /')"
@@ -64,17 +99,17 @@ $(tail -n "${SHOAL_LOG_LINES:-60}" -- "$log" | sed 's/^/    /')"
     return 0
 }
 
-# _results_excerpt TITLE LOG: prints the lines around the first failure message, and the last lines. The agents' logs,
-# which a cluster case appends, are left out.
-_results_excerpt() {
-    printf 'excerpt: %s\n' "$1"
-    awk '/^--- last lines of the agent/ { exit }
+# results_excerpt TITLE LOG: keeps the lines around the first failure message, and the last lines, for results_end. The
+# agents' logs, which a cluster case appends, are left out.
+results_excerpt() {
+    TITLE=$1 awk 'BEGIN { print "excerpt: " ENVIRON["TITLE"] }
+        /^--- last lines of the agent/ { exit }
         { lines[++count] = substr($0, 1, 400) }
         !found && /^(FAILED|failed \(exit)/ { found = count }
         END {
             first = found ? found - 1 : count - 11
             for (i = first < 1 ? 1 : first; i <= count; i++) if (i < first + 8 || i > count - 4) print "    " lines[i]
-        }' "$2"
+        }' "$2" >"$SHOAL_RESULTS.excerpt.$(now_us).$BASHPID"
 }
 
 # Gives each of the first failures an equal share of the lines. A long excerpt loses its middle.
@@ -107,16 +142,6 @@ results_wait() {
 # results_figures TEXT...: reports a measurement in one line.
 results_figures() { printf 'figures: %s\n' "$*"; }
 
-# results_meson BUILD_DIRECTORY LOG_NAME: adds the results that `meson test` wrote to meson-logs/LOG_NAME.json.
-results_meson() {
-    local result count name
-    python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$1/meson-logs/$2.json" "$results_dir/$2" ||
-        { results_add failed 1 "meson test: nothing ran" && return 0; }
-    while read -r result count name; do
-        if [[ $result == skipped ]]; then results_skip "$name"; else results_add "$result" "$count" "$name"; fi
-    done <"$results_dir/$2"
-}
-
 results_end() {
     local -i status=$results_failed_here
     if [[ -n $results_outer ]]; then
@@ -125,7 +150,8 @@ results_end() {
         fi
         sed -n 's/^skipped 1 /left out: /p' "$SHOAL_RESULTS"
         _results_print_excerpts
-        awk '{ count[$1] += $2 } $1 == "failed" { print "failed: " substr($0, length($1 $2) + 3) }
+        awk '{ count[$1] += $2 }
+            $1 == "failed" { sub(/^failed [0-9]+ /, "failed: "); sub(/\t/, "\n    repeat: "); print }
             END {
                 printf "%d passed, %d failed%s\n", count["passed"], count["failed"], count["skipped"] ? ", " count["skipped"] " skipped" : ""
                 exit count["failed"] > 0 || count["passed"] == 0

@@ -6,6 +6,7 @@ import hashlib
 import os
 import random
 import re
+import shlex
 import sys
 import threading
 from pathlib import Path
@@ -87,7 +88,9 @@ class Report:
             details = f'\n    {objection}\n    {result.cause()}'.rstrip() if objection else ''
             print(f'{"not ok" if objection else "ok"} {title} ({result.seconds:.0f} s){details}', flush=True)
             with open(os.environ['SHOAL_RESULTS'], 'a') as file:
-                print('failed' if objection else 'passed', 1, title, file=file)
+                repeat = shlex.join(['tests/release/conformance', *(['--wider'] if '--wider' in sys.argv else []),
+                                     '--focus', re.escape(result.name)])
+                print('failed' if objection else 'passed', 1, f'{title}\t{repeat}', file=file)
             if self.logs:
                 self._save(result)
 
