@@ -58,4 +58,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test release "$PART"
       - if: always()
-        run: grep -P "^$PART\t" tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"
+        run: grep -P "^$PART\t" build-release/release-tests/results.tsv >>"$GITHUB_STEP_SUMMARY"
