@@ -14,6 +14,9 @@ expect_equal() { [[ $2 == "$3" ]] || fail "$1: expected"$'\n'"$2"$'\n'"but it is
 expect_match() { [[ $3 =~ $2 ]] || fail "$1: expected to match /$2/, but it is"$'\n'"$3"; }
 expect_no_match() { [[ ! $3 =~ $2 ]] || fail "$1: expected not to match /$2/, but it is"$'\n'"$3"; }
 
+# expect_figure WHAT VALUE TARGET UNIT: reports a measurement of time or memory, which fails only at twice its target.
+expect_figure() { python3 -B "$SHOAL_ROOT/tests/lib/figures.py" "$@" || fail "$1: $2 $4, but the target is $3 $4"; }
+
 # expect_fail STATUS COMMAND...: the command must exit with STATUS. Stores its stdout and stderr in $output.
 output=''
 expect_fail() {

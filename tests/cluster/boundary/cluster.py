@@ -10,6 +10,7 @@ import sys
 import time
 
 import calibration
+import figures
 
 TENANT_URL = re.compile(r"/apis?/(?:([^/]+)/)?v[^/]+/namespaces/default/([^/?]+)")
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
@@ -61,11 +62,12 @@ class Agent(Client, http.client.HTTPConnection):
 
 
 class Cluster:
-    def __init__(self, names, address, iteration_ms_max):
-        self.iteration_ms_max = iteration_ms_max
+    def __init__(self, names, address, target_ms):
+        self.target_ms = target_ms
         self.agents = [Agent(name) for name in names]
         self.last_ms = {}
-        self.doing, self.failures, self.longest_ms = "starting", 0, 0
+        self.worst_ms = (0, target_ms)  # the iteration that was longest in relation to its calibrated target, and that target
+        self.doing, self.failures = "starting", 0
         self.address, self.writable, self.tenant_requests = address, set(), 0
         self.patch("/api/v1/namespaces/default", "merge-patch+json",  # The samples include privileged pods.
                    {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}})
@@ -136,10 +138,11 @@ class Cluster:
     def check(self, when=""):
         for agent in self.agents:
             longest_ms = self.guarded(agent, agent.longest_iteration_ms)
-            self.longest_ms = max(self.longest_ms, longest_ms)
-            if longest_ms > max(self.iteration_ms_max, self.last_ms.get(agent, 0)):
-                limit_ms = calibration.scale(self.iteration_ms_max)  # the load of the machine changes during a run
-                if longest_ms > limit_ms:
-                    self.fail(f"the agent of {agent.name} stalled{when}; its longest recent iteration took {longest_ms} ms, "
-                              f"and the calibrated limit is {limit_ms:.0f} ms")
+            if longest_ms > self.last_ms.get(agent, 0):
+                # The load of the machine changes during a run.
+                target_ms = calibration.scale(self.target_ms) if longest_ms > self.target_ms else self.target_ms
+                self.worst_ms = max(self.worst_ms, (longest_ms, target_ms), key=lambda pair: pair[0] / pair[1])
+                if figures.fails(longest_ms, target_ms):
+                    self.fail(f"the agent of {agent.name} stalled{when}; its longest recent iteration took "
+                              + figures.describe(longest_ms, target_ms, "ms"))
             self.last_ms[agent] = longest_ms

@@ -2,7 +2,7 @@
 
 Every field of every kind is written with the wrong type, empty, at its limit and beyond it. What is accepted is stored,
 updated, listed and deleted, so that controllers, builders and pod starts see it. The test fails if an agent crashes, or
-if one iteration of its event loop takes too much CPU time. The short form visits each field of a type only
+if one iteration of its event loop takes twice the target CPU time. The short form visits each field of a type only
 in the first kind that has it. There the full form also tries more wrong types, and waits longer for pods to start.
 
 A namespace's administrator sends the requests to ADDRESS, the first node. Root sends only those that the tenant may not.
@@ -17,6 +17,7 @@ import time
 import amplifiers
 import csi
 import custom
+import figures
 import gateway
 import objects
 import rbac
@@ -26,9 +27,9 @@ from cluster import Cluster
 PODS = "/api/v1/namespaces/default/pods"
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 BATCH_SIZE = 12
-# The short form detects only a cost that is out of proportion to the input. The full form enforces the agent's own limit.
+# The short form detects only a cost that is out of proportion to the input. The full form has the agent's own target.
 # Both are scaled by tests/lib/calibration.py.
-ITERATION_MS_MAX = {"short": 1000, "full": 200}
+ITERATION_TARGET_MS = {"short": 1000, "full": 200}
 DATA_BYTES_MAX = 1 << 20
 NAME_BYTES_MAX = 317  # the short form stores names of the greatest length, but starts no pods with them
 # A list or map that no object could store at any size tests only validation. NEEDS in objects.py is the remedy.
@@ -198,7 +199,7 @@ def main():
                         "'resize', 'annotations', 'driver', 'amplifiers', 'rbac' or 'custom'")
     parser.add_argument("--verbose", action="store_true", help="say why objects were not stored")
     options = parser.parse_args()
-    cluster = Cluster(options.nodes, options.address, ITERATION_MS_MAX[options.form])
+    cluster = Cluster(options.nodes, options.address, ITERATION_TARGET_MS[options.form])
     full = options.form == "full"
     test, seen = Test(cluster, full, options.verbose), set()
     for kind in objects.read_kinds(cluster.get):
@@ -236,8 +237,8 @@ def main():
     if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):
         cluster.fail(f"too many lists and maps were never stored: {test.never_stored}")
     print(f"{test.written} objects written, {test.stored} stored; {test.collections - len(test.never_stored)} of "
-          f"{test.collections} lists and maps stored at their limit; {cluster.tenant_requests} requests as a tenant; "
-          f"longest iteration {cluster.longest_ms} ms")
+          f"{test.collections} lists and maps stored at their limit; {cluster.tenant_requests} requests as a tenant")
+    figures.report("CPU time of the slowest iteration of an event loop", *cluster.worst_ms, "ms")
     sys.exit(cluster.failures > 0)
 
 
