@@ -16,6 +16,7 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wmissing-prototypes', '-Wpointer-arith', '-Wcast-qual', '-Wformat=2', '-Wundef',
   '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wno-format-truncation', '-Wold-style-definition',
   '-Werror=implicit-function-declaration', '-Wno-unused-parameter', '-fno-common']), language: 'c')
+add_project_arguments('-include', meson.project_source_root() / 'src/base/forbidden.h', language: 'c')
 
 # Hardening flags from the OpenSSF Compiler Options Hardening Guide. scripts/checks/hardening checks the release binary.
 add_project_arguments(cc.get_supported_arguments([

@@ -1,3 +1,5 @@
+check_dep = declare_dependency(dependencies: check_dep, compile_args: '-DSHOAL_UNIT_TEST') # See src/base/forbidden.h.
+
 if client_only
   subdir('cli/compose')
   subdir('cli')

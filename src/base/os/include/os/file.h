@@ -22,7 +22,7 @@ ssize_t file_read_string(int dir_fd, const char *path, char *ret_string, size_t 
 /* Writes to an existing file with one write(2), as files in /proc and /sys require. */
 int file_write_setting(const char *path, const char *value);
 /* Makes the renames and new entries in a directory survive a power loss. */
-int directory_sync(const char *path);
+int directory_sync(const char *path) __attribute__((warn_unused_result));
 
 /* Writes all of `data`, continuing after short writes and EINTR. */
 int fd_write_all(int fd, const void *data, size_t size_bytes);

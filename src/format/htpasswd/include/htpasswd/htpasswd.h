@@ -23,6 +23,6 @@ bool htpasswd_find(struct bytes file, struct bytes user,
 
 /* Returns true if the password matches a hash from `htpasswd_find`. It can take half a second.
  * Thread-safe, and allocates nothing through OpenSSL. */
-bool htpasswd_verify(const char *hash, const char *password);
+bool htpasswd_verify(const char *hash, const char *password) __attribute__((warn_unused_result));
 
 #endif

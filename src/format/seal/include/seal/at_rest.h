@@ -18,7 +18,7 @@ void seal_text(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *contex
                struct bytes text, struct buf *sealed);
 /* Returns false and appends nothing if the key or context is wrong, or the data was modified. */
 bool seal_text_open(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
-                    struct bytes sealed, struct buf *text);
+                    struct bytes sealed, struct buf *text) __attribute__((warn_unused_result));
 
 /* Derives a subkey for `domain`. */
 void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *domain,

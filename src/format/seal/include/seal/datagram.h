@@ -55,7 +55,8 @@ void seal_replay_validate(const struct seal_replay *replay);
 /* Returns `SEAL_OK` once for each (sender, boot, counter), otherwise `SEAL_REPLAYED` or
  * `SEAL_STALE_BOOT`. This changes state, so call it only after the tag has been verified. */
 enum seal_verdict seal_replay_check(struct seal_replay *replay, uint64_t sender_id,
-                                    uint64_t boot_nonce, uint64_t counter);
+                                    uint64_t boot_nonce, uint64_t counter)
+    __attribute__((warn_unused_result));
 
 struct seal_opened {
     uint64_t sender_id;
@@ -75,7 +76,8 @@ struct seal_opened {
 enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
                                      const struct seal_sender *self, struct seal_pairs *pairs,
                                      struct seal_replay *replay, struct bytes datagram,
-                                     uint8_t *ret_plain, struct seal_opened *ret_opened);
+                                     uint8_t *ret_plain, struct seal_opened *ret_opened)
+    __attribute__((warn_unused_result));
 
 /* Returns the unverified sender ID of a datagram of at least `SEAL_DATAGRAM_HEADER_BYTES`. */
 uint64_t seal_datagram_unverified_sender(struct bytes datagram);

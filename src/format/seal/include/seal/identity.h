@@ -38,6 +38,7 @@ uint64_t seal_node_id(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES]);
 void seal_sign(const struct seal_identity *identity, const char *domain, struct bytes message,
                uint8_t ret_signature[static SEAL_SIGNATURE_BYTES]);
 bool seal_verify(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES], const char *domain,
-                 struct bytes message, const uint8_t signature[static SEAL_SIGNATURE_BYTES]);
+                 struct bytes message, const uint8_t signature[static SEAL_SIGNATURE_BYTES])
+    __attribute__((warn_unused_result));
 
 #endif

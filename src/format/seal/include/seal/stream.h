@@ -39,6 +39,6 @@ size_t seal_stream_seal(struct seal_stream *stream, enum seal_chunk chunk, struc
  * if the frame is incomplete. On `SEAL_FORGED` or `SEAL_BAD_FLAGS`, close the connection. */
 enum seal_verdict seal_stream_open(struct seal_stream *stream, struct bytes in, uint8_t *ret_plain,
                                    size_t *ret_plain_bytes, enum seal_chunk *ret_chunk,
-                                   size_t *ret_used_bytes);
+                                   size_t *ret_used_bytes) __attribute__((warn_unused_result));
 
 #endif

@@ -48,13 +48,15 @@ struct disk;
 /* Fails with ERROR_UNSUPPORTED if the directory has a state file in another format, and leaves all
  * other faults to `disk_open`. Writes nothing, not even the lock file, so an agent may be running.
  */
-int disk_check_format(const char *directory, struct error *error);
+int disk_check_format(const char *directory, struct error *error)
+    __attribute__((warn_unused_result));
 
 /* Locks the directory, verifies the whole file and opens it.
  * Fails with ERROR_EXISTS if another process holds the
  * lock, ERROR_CORRUPT if the file is damaged or not a Shoal state, and ERROR_UNSUPPORTED if it has
  * another format. */
-int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error);
+int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error)
+    __attribute__((warn_unused_result));
 void disk_close(struct disk *disk); /* Accepts NULL. No read or commit may be in progress. */
 
 /* An ordered list of changes. The last change to a key wins. */
@@ -80,7 +82,8 @@ void disk_batch_compact(struct disk_batch *batch, struct disk *disk);
 
 /* Applies the batch in one synced transaction, or not at all. Fails with ERROR_NO_SPACE if the disk
  * is full or `file_bytes_max` is reached, or with ERROR_IO. */
-int disk_commit(struct disk *disk, const struct disk_batch *batch, struct error *error);
+int disk_commit(struct disk *disk, const struct disk_batch *batch, struct error *error)
+    __attribute__((warn_unused_result));
 /* Returns true if the disk is full and commits are using the few MiB reserved in the state file.
  * The caller should then write only changes that free space. */
 bool disk_is_low(const struct disk *disk);
@@ -109,7 +112,8 @@ void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 /* Verifies a backup, and opens it read-only,
  * without locking. Fails with ERROR_NOT_FOUND, or with ERROR_CORRUPT or ERROR_UNSUPPORTED like
  * `disk_open`. */
-int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error);
+int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error)
+    __attribute__((warn_unused_result));
 
 /* Changes to apply to a copy of the state during backup or restore. */
 struct disk_edit {
@@ -120,7 +124,7 @@ struct disk_edit {
  * Placing it in an empty data directory as "state.mdb" restores the node's state. Applies `edit`
  * unless it is NULL. No trace of the deleted data remains in the file. */
 int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edit,
-                struct error *error);
+                struct error *error) __attribute__((warn_unused_result));
 
 struct disk_restore {
     const char *file; /* The backup. */
@@ -133,6 +137,6 @@ struct disk_restore {
  * set. Also fails with ERROR_NOT_FOUND, ERROR_NO_SPACE, or like `disk_open` with ERROR_CORRUPT or
  * ERROR_UNSUPPORTED. */
 int disk_restore_backup(const char *directory, const struct disk_restore *restore,
-                        struct error *error);
+                        struct error *error) __attribute__((warn_unused_result));
 
 #endif

@@ -30,7 +30,7 @@ struct volume_proof *volume_proof_of_replica(const struct replica *replica,
 /* Moves the proof's volume to the trash and frees the proof. `now_seconds` is only for display.
  * Fails with ERROR_DENIED if `proof` is NULL. */
 int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
-                  struct error *error);
+                  struct error *error) __attribute__((warn_unused_result));
 
 /* Ages each trash entry by `elapsed_seconds` and removes expired entries. The time comes from the
  * boot clock, never the wall clock. May take minutes. */
