@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# An agent refuses the data and the peers of an incompatible version, and reads the data of releases (docs/adr/0251, 0294).
+# An agent refuses the data and the peers of an incompatible version, but restores its off-site backups (docs/adr/0251, 0304).
 source "$SHOAL_ROOT/tests/lib/systemd.sh"
 
 _given_one_node() {
@@ -67,42 +67,24 @@ case_an_offsite_backup_of_0_2_0_restores() {
     expect_match "the built image" 'tool' "$(machine_exec m1 shoal image list -n shop)"
 }
 
-# shellcheck disable=SC2016 # The pod expands them.
-_saved_files() { machine_exec m1 shoal exec db-0 -- /busybox sh -c 'echo $COLOR $WORD $(/busybox cat /file /plain/file /dedicated/file)'; }
-
-# _expect_readable ARCHIVE: the node has no peer and no registry, so nothing can replace what it fails to read.
-_expect_readable() {
-    local disk object uid snapshot
+# Commit 8b6757dbd made the archive with versions/save-backup. The pod needs the node's label and the built image.
+case_an_offsite_backup_of_0_3_0_restores() {
+    local saved=$MACHINES_DIR/shared/0.3.0
     discard_cluster
     machines_make 1
-    disk=$(machine_dir m1)/disk
-    tar -C "$disk" --numeric-owner --xattrs --xattrs-include='*' --warning=no-timestamp -xJf "$1"
     cluster_start 1
-    expect_soon_equal 60 "the ConfigMap, the Secret, the image and the volumes" 'blue sesame image plain dedicated' _saved_files
-    while read -r object uid; do
-        expect_equal "$object" "$uid" "$(machine_exec m1 shoal get "$object" -o 'jsonpath={.metadata.uid}' </dev/null)"
-    done <"$disk/etc-shoal/uids"
+    mkdir -p "$saved"
+    tar -xzmf "$SHOAL_ROOT/tests/cluster/versions/backup-0.3.0.tar.gz" -C "$saved"
+    expect_fail 0 machine_exec m1 shoal restore --backup latest -A --storage "$saved/backups" --password-file "$saved/password"
+    expect_match "the credential" 'alice omitted: it has expired' "$output"
+    machine_exec m1 shoal rollout status statefulset/db --timeout 60s
+    # shellcheck disable=SC2016 # The pod expands them.
+    expect_equal "the ConfigMap, the Secret, the image and the volumes" 'blue sesame image plain dedicated 640 7 8' \
+        "$(machine_exec m1 shoal exec db-0 -- /busybox sh -c 'echo $COLOR $WORD $(/busybox cat /file /plain/link /dedicated/file) \
+            $(/busybox stat -c "%a %u %g" /plain/file)' </dev/null)"
+    machine_exec m1 shoal get service db
     expect_equal "the custom object" 10 "$(machine_exec m1 shoal get fish cod -o 'jsonpath={.fins}')"
-    expect_fail 1 machine_exec m1 shoal get configmap deleted
-    expect_equal "the finished Job's log" finished "$(final_log m1 job/once)"
-    expect_equal "the CA" "$(openssl x509 -noout -subject -pubkey <"$disk/etc-shoal/ca.crt")" \
-        "$(machine_exec m1 shoal get configmap kube-root-ca.crt -o 'jsonpath={.data.ca\.crt}' | openssl x509 -noout -subject -pubkey)"
-    expect_soon 30 "the token is valid" machine_exec m1 curl -sSfk -m 10 -H @/etc/shoal/header https://m1:6443/api
-
-    machine_exec m1 shoal volume failover remote --node-is-off --yes
-    expect_soon_equal 60 "the replica" replica machine_exec m1 shoal exec deployment/remote -- /busybox cat /remote/file
-
-    machine_exec m1 shoal delete secret/word configmap/color
-    machine_exec m1 shoal restore /etc/shoal/state-backup secret/word
-    machine_exec m1 shoal restore --backup latest configmap/color --storage /etc/shoal/backups --password-file /etc/shoal/password
-    machine_exec m1 shoal volume restore dedicated-db-0 --backup latest --replace --storage /etc/shoal/backups --password-file /etc/shoal/password
-    snapshot=$(machine_exec m1 shoal volume snapshots plain-db-0 | awk 'NR == 2 { print $1 }')
-    machine_exec m1 shoal volume restore plain-db-0 --snapshot "$snapshot" --replace
-    expect_soon_equal 60 "the backups and the snapshot" 'blue sesame image snapshot backup' _saved_files
-}
-
-# versions/save-data creates the archives. If this fails, convert the old format instead of replacing one (docs/adr/0294).
-case_the_data_of_each_release_stays_readable() {
-    local archive
-    for archive in "$SHOAL_ROOT"/tests/cluster/versions/data-*.tar.xz; do _expect_readable "$archive"; done
+    expect_match "the receiver of alerts" chat "$(machine_exec m1 shoal alert list)"
+    expect_match "the use of the tenant's namespace" tenant \
+        "$(machine_exec m1 shoal get namespace team -o 'jsonpath={.metadata.annotations.shoal\.dev/used-by}')"
 }

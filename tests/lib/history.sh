@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The build from which the upgrade tests start. Source it after machines.sh.
 #
-# No earlier release is compatible (docs/adr/0251), so by default they upgrade from a copy of the build under test.
+# No earlier release is compatible (docs/adr/0304), so by default they upgrade from a copy of the build under test.
 # SHOAL_BUILD_OLD names the release build directory of another compatible commit instead.
 
 # mark_as_old BINARY: bytes after the end of an executable make it another build, with a shim of its own.

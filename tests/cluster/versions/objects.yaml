@@ -1,4 +1,4 @@
-# The objects in the data directories that save-data creates. The pods use the host's busybox, so that their image is tiny.
+# The objects in the backups that save-backup creates. The pod uses the host's busybox, so that its image is tiny.
 {apiVersion: v1, kind: Secret, metadata: {name: word}, stringData: {WORD: sesame}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: color}, data: {COLOR: blue}}
@@ -13,11 +13,6 @@ spec:
   scope: Namespaced
   names: {kind: Fish, plural: fishes}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {fins: {type: integer}}}}}]
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: remote, annotations: {shoal.dev/replicas: "1"}}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -42,32 +37,3 @@ spec:
           command: [/busybox, sleep, "9999"]
           envFrom: [{secretRef: {name: word}}, {configMapRef: {name: color}}]
           volumeMounts: [{name: busybox, mountPath: /busybox, readOnly: true}, {name: plain, mountPath: /plain}, {name: dedicated, mountPath: /dedicated}]
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: remote}
-spec:
-  strategy: {type: Recreate}
-  selector: {matchLabels: {app: remote}}
-  template:
-    metadata: {labels: {app: remote}}
-    spec:
-      terminationGracePeriodSeconds: 0
-      affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference: {matchExpressions: [{key: disk, operator: DoesNotExist}]}}]}}
-      volumes: [{name: busybox, hostPath: {path: /usr/bin/busybox}}, {name: remote, persistentVolumeClaim: {claimName: remote}}]
-      containers:
-        - name: main
-          image: tiny:1
-          command: [/busybox, sleep, "9999"]
-          volumeMounts: [{name: busybox, mountPath: /busybox, readOnly: true}, {name: remote, mountPath: /remote}]
----
-apiVersion: batch/v1
-kind: Job
-metadata: {name: once}
-spec:
-  template:
-    spec:
-      restartPolicy: Never
-      nodeSelector: {disk: ssd}
-      volumes: [{name: busybox, hostPath: {path: /usr/bin/busybox}}]
-      containers: [{name: main, image: "tiny:1", command: [/busybox, echo, finished], volumeMounts: [{name: busybox, mountPath: /busybox, readOnly: true}]}]
