@@ -97,7 +97,8 @@ int remote_check_version(const char *agent, const char *binary, struct error *er
     if (!parse_release(agent, from) || !parse_release(binary, to))
         return error_set(error, ERROR_CONFLICT, "cannot compare the versions '%.40s' and '%.40s'",
                          agent, binary);
-    if (from[0] == 0 && from[1] < 3 && (to[0] > 0 || to[1] >= 3))
+    /* No minor release before 0.4 can be upgraded (docs/adr/0304). */
+    if (from[0] == 0 && from[1] < 4 && (to[0] > 0 || to[1] > from[1]))
         return error_set(error, ERROR_CONFLICT,
                          "the cluster runs 0.%lu.%lu, which is incompatible with this binary; "
                          "restore an off-site backup into a new cluster (docs/how-to/upgrade.md)",
