@@ -37,10 +37,7 @@ class Patch:
         self.path, self.name = path, f"{path.parent.name}/{path.stem}"
         self.head = text.split("\n--- ")[0]
         self.files = set(re.findall(r"^\+\+\+ b/(\S+)", text, re.M))
-        self.tests = [line.split() for line in self.header("Test")]
-
-    def header(self, key):
-        return re.findall(rf"^{key}: *(.*)", self.head, re.M)
+        self.tests = re.findall(r"^Test: (\S+) (\S+)", self.head, re.M)
 
 
 class Mutant(tempfile.TemporaryDirectory):

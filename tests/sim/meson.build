@@ -92,11 +92,13 @@ test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: 
 foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'joins', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)
 endforeach
-# The seeds that detect mutants. See ../mutations/README.md.
-foreach line : fs.read('seeds').strip().split('\n')
-  if not line.startswith('#')
+# The first level runs the seeds that detect a planted bug. See ../mutations/README.md.
+foreach line : fs.read('seeds').split('\n')
+  if line.startswith('--')
     row = line.split('\t')
-    test('sim/detects-' + row[1].split()[0], sim_run, suite: 'seeds', timeout: 300, workdir: meson.project_source_root(),
-      args: row[0].split() + ['--quiet'] + (row[0].contains('--registers') ? [] : ['--no-shrink']))
+    options = row[0].split()
+    name = row.length() > 1 ? 'detects-' + row[1].split()[0] : 'run-' + '-'.join(options).replace('--', '').replace('tests/sim/scenarios/', '')
+    test('sim/' + name, sim_run, suite: row.length() > 1 ? 'seeds' : 'replay', timeout: 300, workdir: meson.project_source_root(),
+      args: options + ['--quiet'] + ('--registers' in options ? [] : ['--no-shrink']))
   endif
 endforeach

@@ -1,6 +1,5 @@
 /* Tests edge cases of node identity and record ordering. docs/development/edge-cases.md lists all
- * edge cases with their tests. "Fails without" names the code that a test depends on;
- * tests/mutations/run removes that code and checks that the test fails. */
+ * edge cases with their tests. "Fails without" names the code that a test depends on. */
 #include "tests/unit/core/membership/cluster.h"
 
 #include <check.h>

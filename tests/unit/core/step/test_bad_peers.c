@@ -1,6 +1,5 @@
 /* Tests edge cases that need a complete core; see docs/development/edge-cases.md. "Fails without"
- * names the code that a test depends on; tests/mutations/run removes that code and checks that
- * the test fails. */
+ * names the code that a test depends on. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
