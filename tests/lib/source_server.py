@@ -26,6 +26,7 @@ DIRECTORY/names, a JSON list, replaces the names in listings. Other files in DIR
     region    the region of the buckets
 """
 
+import contextlib
 import functools
 import hashlib
 import http.server
@@ -200,14 +201,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Server(http.server.ThreadingHTTPServer):
     request_queue_size, lock, window_end = 64, threading.Lock(), 0
+    daemon_threads = False  # server_close() waits for the handlers.
 
     def handle_error(self, request, client_address):
         if not isinstance(sys.exception(), OSError):  # Clients disconnect at any time.
             super().handle_error(request, client_address)
 
 
-def start(root, ports, report, certificate=None, key=None, host=""):
-    """Starts both servers, and returns their ports."""
+@contextlib.contextmanager
+def serve(root, ports, report, certificate=None, key=None, host=""):
+    """Runs both servers, and yields their ports.
+
+    A response is reported after it was sent, so the client may exit first. All are reported when the context ends.
+    """
     servers = [Server((host, port), Handler) for port in ports]
     for server in servers:
         server.root, server.report, server.scheme = pathlib.Path(root), report, "https" if certificate else "http"
@@ -216,10 +222,13 @@ def start(root, ports, report, certificate=None, key=None, host=""):
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate, key)
             server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-    return servers[0].ports
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+    yield servers[0].ports
+    for server in servers:
+        server.shutdown()
+        server.server_close()
 
 
 if __name__ == "__main__":
-    start(sys.argv[1], [int(sys.argv[2]), int(sys.argv[2]) + 1], lambda line: print(line + "\n", end="", flush=True), *sys.argv[3:])
-    threading.Event().wait()
+    with serve(sys.argv[1], [int(sys.argv[2]), int(sys.argv[2]) + 1], lambda line: print(line + "\n", end="", flush=True), *sys.argv[3:]):
+        threading.Event().wait()

@@ -1,6 +1,7 @@
 """Downloads from tests/lib/source_server.py. The argument is the program built from tool.c."""
 
 import base64
+import contextlib
 import hashlib
 import json
 import os
@@ -8,7 +9,6 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 import urllib.parse
 
@@ -22,27 +22,26 @@ SHA256 = hashlib.sha256(FILES["weights.bin"]).hexdigest()
 
 
 class Download(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.root = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for repository in ("org/model", "org/private", "datasets/org/data"):
             for name, data in FILES.items():
-                (cls.root / repository / name).parent.mkdir(parents=True, exist_ok=True)
-                (cls.root / repository / name).write_bytes(data)
-        pair = [str(cls.root / "tls.crt"), str(cls.root / "tls.key")]
+                (self.root / repository / name).parent.mkdir(parents=True, exist_ok=True)
+                (self.root / repository / name).write_bytes(data)
+        pair = [str(self.root / "tls.crt"), str(self.root / "tls.key")]
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-out", pair[0], "-keyout", pair[1], "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"],
                        check=True, capture_output=True)
-        cls.log = []
-        cls.ports = source_server.start(cls.root, [0, 0], cls.log.append, *pair, host="127.0.0.1")
-        cls.server, cls.other = (f"https://127.0.0.1:{port}" for port in cls.ports)
-        cls.file = cls.server + "/org/model/weights.bin"
-
-    def setUp(self):
-        self.log.clear()
+        self._log, self._servers = [], self.enterContext(contextlib.ExitStack())
+        self.ports = self._servers.enter_context(source_server.serve(self.root, [0, 0], self._log.append, *pair, host="127.0.0.1"))
+        self.server, self.other = (f"https://127.0.0.1:{port}" for port in self.ports)
+        self.file = self.server + "/org/model/weights.bin"
         self.store = None  # Each download has an empty one, unless a test sets this.
-        for name in ("fault", "names", "quota", "rate", "region"):
-            self.set(name, "")
+
+    def final_log(self):
+        """Stops the servers, because their log is complete only then."""
+        self._servers.close()
+        return self._log
 
     def set(self, name, text):
         (self.root / name).write_text(text)
@@ -77,10 +76,8 @@ class Download(unittest.TestCase):
         self.assertEqual(result.returncode, 3, result.stderr)
         self.assertRegex(result.stderr.decode(), pattern)
 
-    def credentials_by_port(self, requests_count):
-        while len(self.log) < requests_count:  # The server logs a request after it has responded.
-            time.sleep(0.01)
-        return sorted((self.ports.index(int(line.split()[0])), line.split()[3]) for line in self.log)
+    def credentials_by_port(self):
+        return sorted((self.ports.index(int(line.split()[0])), line.split()[3]) for line in self.final_log())
 
     def test_a_file(self):
         self.expect_files(WEIGHTS, self.file + "?signature=a/b", sha256=SHA256)
@@ -112,16 +109,20 @@ class Download(unittest.TestCase):
     def test_files_share_a_few_parallel_connections(self):
         self.set("rate", "20000")
         self.expect_files(self.make_repository("many", 40), "hf://org/many")
-        self.assertIn(len({line.split()[-1] for line in self.log if line.startswith(f"{self.ports[1]} /org/many")}), range(2, 9))
+        self.assertIn(len({line.split()[-1] for line in self.final_log() if line.startswith(f"{self.ports[1]} /org/many")}), range(2, 9))
 
-    def test_rate_limits_are_obeyed(self):
-        for header in ("RateLimit", "Retry-After"):
-            self.log.clear()
-            self.set("quota", f"2 2 {header}")
-            self.expect_files(self.make_repository(header, 3), "hf://org/" + header)
-            self.assertLessEqual(sum(line.split()[-2] == "429" for line in self.log), 1)
-            self.assertLessEqual(sum(int(line.split()[2]) for line in self.log if header in line), 6000)
-            time.sleep(2 * (header == "RateLimit"))  # Until the window has ended.
+    def expect_rate_limit_obeyed(self, header):
+        self.set("quota", f"2 2 {header}")
+        self.expect_files(self.make_repository(header, 3), "hf://org/" + header)
+        log = self.final_log()
+        self.assertLessEqual(sum(line.split()[-2] == "429" for line in log), 1)
+        self.assertLessEqual(sum(int(line.split()[2]) for line in log if header in line), 6000)
+
+    def test_ratelimit_is_obeyed(self):
+        self.expect_rate_limit_obeyed("RateLimit")
+
+    def test_retry_after_is_obeyed(self):
+        self.expect_rate_limit_obeyed("Retry-After")
 
     def test_a_revision_reads_only_its_changes(self):
         for name, url in (("hub", "hf://org/hub"), ("bucket", "s3://org/bucket/")):
@@ -129,7 +130,8 @@ class Download(unittest.TestCase):
             self.expect_files(files, url)
             (self.root / "org" / name / "part-1").write_bytes(bytes(2000))
             self.expect_files({**files, "part-1": bytes(2000)}, url, version="2")
-            self.assertEqual(sum(f" /org/{name}/part-0 " in line for line in self.log), 1)
+        for name in ("hub", "bucket"):
+            self.assertEqual(sum(f" /org/{name}/part-0 " in line for line in self.final_log()), 1)
 
     def test_a_file_without_an_etag_is_not_reused(self):
         self.set("fault", "untagged")
@@ -146,12 +148,12 @@ class Download(unittest.TestCase):
 
     def test_credentials_stay_with_their_server(self):
         self.expect_files(WEIGHTS, "hf://org/private", include="weights.bin", secret={"HF_TOKEN": "secret\n"})
-        self.assertEqual(self.credentials_by_port(5), [(0, "Bearer")] * 4 + [(1, "None")])
+        self.assertEqual(self.credentials_by_port(), [(0, "Bearer")] * 4 + [(1, "None")])
 
     def test_credentials_do_not_return_from_another_server(self):
         back = self.other + "/x?to=" + urllib.parse.quote(self.server + "/org/private/weights.bin")
         self.expect_error("401", self.file + "?to=" + urllib.parse.quote(back), secret={"AUTHORIZATION": "Bearer secret"})
-        self.assertEqual(self.credentials_by_port(3), [(0, "Bearer"), (0, "None"), (1, "None")])
+        self.assertEqual(self.credentials_by_port(), [(0, "Bearer"), (0, "None"), (1, "None")])
 
     def test_bad_credentials(self):
         self.expect_error("401: Invalid username or password", "hf://org/private")
