@@ -109,11 +109,7 @@ def counts(edge):
 
 
 def listen(port=0):
-    tcp = socket.socket()
-    tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    tcp.bind(("127.0.0.1", port))
-    tcp.listen(1000)
-    return tcp
+    return socket.create_server(("127.0.0.1", port), backlog=1000)
 
 
 def same_port():
@@ -164,13 +160,17 @@ class Edge:
         self.agent.connect(self.path)
 
     def feed(self, *frames):
+        """Returns once the proxy has read the frames. It applies them before it handles any other event."""
         self.agent.sendall(b"".join(frames))
+        while fcntl.ioctl(self.agent, termios.TIOCOUTQ, bytes(4)) != bytes(4):
+            assert self.process.poll() is None, "the proxy has exited"
+            time.sleep(0.001)
 
     def replace(self):
-        """Hands the sockets to a new process. The old process finishes its pending requests."""
-        # A process that is still starting would die of the signal, and leave the agent's connection to its successor.
-        while fcntl.ioctl(self.agent, termios.TIOCOUTQ, bytes(4)) != bytes(4):
-            time.sleep(0.01)
+        """Hands the sockets to a new process. The old process finishes its pending requests.
+
+        Call feed() first. A process that is still starting would die of the signal.
+        """
         old = self.process
         self.process = self.start()
         old.send_signal(signal.SIGTERM)

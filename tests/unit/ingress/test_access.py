@@ -7,7 +7,6 @@ import select
 import socket
 import subprocess
 import sys
-import time
 import unittest
 
 from access_rig import Pod, ask, basic
@@ -24,7 +23,6 @@ class Access(unittest.TestCase):
     def setUp(self):
         self.edge = Edge(EXE)
         self.pod, self.canary = Pod("main"), Pod("canary")
-        self.rounds = 0
 
     def tearDown(self):
         self.edge.close()
@@ -34,13 +32,9 @@ class Access(unittest.TestCase):
             pod.server_close()
 
     def feed(self, *frames, **rules):
-        """Protects "/" with the rules, and waits until the table is in effect."""
-        self.rounds += 1
+        """Protects "/" with the rules."""
         self.edge.feed(frame(BEGIN), backend("main", self.pod.server_address), backend("canary", self.canary.server_address),
-                       routes("me/web", ("web", "/", False, "main"), rules_of_access=access(**rules)), *frames,
-                       routes("me/round", (f"round{self.rounds}", "/", False, "nobody")), frame(END))
-        while self.ask(Host=f"round{self.rounds}")[0] != 503:
-            time.sleep(0.01)
+                       routes("me/web", ("web", "/", False, "main"), rules_of_access=access(**rules)), *frames, frame(END))
 
     def ask(self, *arguments, Host="web", **options):
         return ask(self.edge.http, *arguments, Host=Host, **options)

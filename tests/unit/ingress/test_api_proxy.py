@@ -3,7 +3,6 @@
 
 import contextlib
 import os
-import pathlib
 import queue
 import resource
 import select
@@ -18,7 +17,7 @@ import threading
 import time
 import unittest
 
-from rig import listen, text
+from rig import listen, make_certificate, text
 
 EXE = sys.argv.pop(1)
 ASK, CHANNEL, CERTIFICATE = b"\1", b"\2", b"\3"
@@ -52,16 +51,10 @@ def h2_requests(count):
 
 
 class ApiProxy(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-        with tempfile.TemporaryDirectory() as directory:
-            subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=x -out c -keyout k",
-                           shell=True, cwd=directory, check=True, capture_output=True)
-            cls.certificate = b"".join(text(pathlib.Path(directory, name).read_text()) for name in "ck")
-        cls.context = ssl._create_unverified_context()
-
     def setUp(self):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        self.certificate = b"".join(map(text, make_certificate("x")))
+        self.context = ssl._create_unverified_context()
         self.control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self.channels, self.busy = queue.Queue(), False
         with theirs, listen() as listener:

@@ -8,7 +8,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 import unittest
 
 from rig import BEGIN, END, Edge, access, backend, frame, routes
@@ -60,7 +59,6 @@ def forward(path="/auth?a=b", host="auth.me.svc", to="auth", fields="X-User,X-Gr
 class ForwardAuth(unittest.TestCase):
     def setUp(self):
         self.edge, self.pod, self.auth = Edge(EXE), Server(False), Server(True)
-        self.rounds = 0
 
     def tearDown(self):
         self.assertIsNone(self.edge.process.poll())
@@ -70,13 +68,9 @@ class ForwardAuth(unittest.TestCase):
             server.server_close()
 
     def feed(self, rules, *frames, path="/"):
-        """Protects the path with the rules, and waits until the table is in effect."""
-        self.rounds += 1
+        """Protects the path with the rules."""
         self.edge.feed(frame(BEGIN), backend("main", self.pod.server_address), backend("auth", self.auth.server_address),
-                       routes("me/web", ("web", path, False, "main"), rules_of_access=rules), *frames,
-                       routes("me/round", (f"round{self.rounds}", "/", False, "nobody")), frame(END))
-        while self.ask(Host=f"round{self.rounds}").status != 503:
-            time.sleep(0.01)
+                       routes("me/web", ("web", path, False, "main"), rules_of_access=rules), *frames, frame(END))
 
     def ask(self, path="/", body=None, fields=(), **headers):
         client = http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=60)

@@ -3,6 +3,7 @@
 
 import collections
 import contextlib
+import pathlib
 import resource
 import socket
 import sys
@@ -30,6 +31,12 @@ def serve(pod):
             with pod.accept()[0] as connection:
                 connection.recv(4096)
                 connection.sendall(OK)
+
+
+def is_connecting_to(pod):
+    """Returns true if a socket is in the state SYN_SENT."""
+    rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines())
+    return any(row[2].endswith(f":{pod.getsockname()[1]:04X}") and row[3] == "02" for row in rows)
 
 
 class Holding(unittest.TestCase):
@@ -140,7 +147,8 @@ class Holding(unittest.TestCase):
         self.addCleanup(socket.create_connection(self.pod.getsockname()).close)  # Fills the accept queue.
         self.add_pod()
         clients = self.send()
-        time.sleep(0.2)  # The proxy repeats its SYN after a second.
+        while not is_connecting_to(self.pod):  # The proxy repeats its SYN after a second.
+            time.sleep(0.01)
         self.edge.feed(backend("red/web:80", terminating=[self.pod.getsockname()]))
         self.pod.accept()[0].close()
         self.await_load(1, 1, 1)

@@ -598,7 +598,6 @@ class Http(unittest.TestCase):
 
     def test_the_oldest_certificate_keeps_its_host(self):
         def served():
-            self.assertEqual(self.ask()[0], 404)  # the proxy has read its table by now
             return ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", self.edge.https), timeout=10))
 
         first, renewed, other = (make_certificate(name) for name in ("first", "renewed", "other"))

@@ -114,7 +114,7 @@ class Limits(unittest.TestCase):
         for index in range(6):
             clients.append(self.send(index % 3, f"/{index}", "Content-Length: 20000\r\n\r\n" + "x" * 20000 if index == 2 else "\r\n"))
             self.await_load(index % 3, 2 + index // 3, 1 + index // 3, 0)
-            time.sleep(0.1)
+            time.sleep(0.1)  # Requests are ordered by their ages, which proxies know only approximately.
         first = self.receive("/0")
         clients[1].close()
         clients[2].close()
@@ -199,8 +199,9 @@ class Limits(unittest.TestCase):
                 self.receive(pod=2)
 
     def test_a_broken_pod_does_not_drain_the_queue(self):
-        self.feed(*self.table, self.backend(0, 3))
-        self.pods.pop().close()
+        broken = self.keep(socket.socket())  # It stays bound, so that no other test gets its port.
+        broken.bind(("127.0.0.5", 0))
+        self.feed(*self.table, backend(WEB, self.pods[0].getsockname(), broken.getsockname()))
         clients = [self.send(index % 3) for index in range(60)]
         for _ in clients:
             self.receive().sendall(OK)

@@ -145,8 +145,10 @@ class Memory(unittest.TestCase):
     def test_idle_tls_connections_keep_no_buffers(self):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        clients = [self.enterContext(context.wrap_socket(plain)) for plain in self.attack(100, b"", self.edge.https)]
-        for client in clients:
+        clients = []
+        for _ in range(100):  # One at a time, because a new connection has little time for its first request.
+            client = self.enterContext(context.wrap_socket(*self.attack(1, b"", self.edge.https)))
+            clients.append(client)
             client.sendall(b"GET / HTTP/1.1\r\nHost: none\r\nX: " + b"a" * 30000 + b"\r\n\r\n")
             self.assertIn(b" 404 ", client.recv(65536))
         self.expect_shed(self.attack(1800, b"GET / HTTP/1.1\r\nHost: s\r\nX: " + b"a" * 30000), 100)

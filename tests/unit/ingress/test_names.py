@@ -8,7 +8,6 @@ import socket
 import struct
 import sys
 import threading
-import time
 import unittest
 import unittest.mock
 
@@ -21,8 +20,8 @@ def question(host, kind=1):
     return struct.pack(">HHHHHH", random.randrange(65536), 0x100, 1, 0, 0, 0) + name(host) + struct.pack(">HH", kind, 1)
 
 
-def ask(port, host, kind=1, tcp=False):
-    """Returns the answer's code and its IPv4 addresses."""
+def ask(port, host, kind=1, tcp=False, meanwhile=lambda: None):
+    """Returns the answer's code and its IPv4 addresses. Calls `meanwhile` after it has sent a UDP query."""
     query = question(host, kind)
     if tcp:
         with socket.create_connection(("127.0.0.1", port), 5) as client:
@@ -33,6 +32,7 @@ def ask(port, host, kind=1, tcp=False):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.settimeout(5)
             client.sendto(query, ("127.0.0.1", port))
+            meanwhile()
             reply = client.recv(4096)
     assert reply[:2] == query[:2]
     answers = struct.unpack(">H", reply[6:8])[0]
@@ -57,25 +57,19 @@ class Names(unittest.TestCase):
         self.edge.close()
 
     def expect(self, host, answer, **options):
-        """Retries, because the latest configuration may not have arrived yet."""
-        deadline = time.monotonic() + 5
-        while (got := ask(self.edge.port, host, **options)) != answer and time.monotonic() < deadline:
-            time.sleep(0.01)
-        self.assertEqual(got, answer)
+        self.assertEqual(ask(self.edge.port, host, **options), answer)
 
     def feed_all(self, *hosts):
         self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")),
                        *(frame(NAME, name(host), address("10.1.1.1")) for host in hosts), frame(END))
 
     def test_answers(self):
-        early = []
-        thread = threading.Thread(target=lambda: early.append(ask(self.edge.port, "a.x.svc.cluster.local")))
-        thread.start()  # the server has no records yet
-        time.sleep(0.1)
-        self.feed_all("a.x.svc.cluster.local", "b.x.svc.cluster.local")
+        def feed_late():
+            self.edge.feed(frame(BEGIN))  # The server is now running, and has a query but no records.
+            self.feed_all("a.x.svc.cluster.local", "b.x.svc.cluster.local")
+
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]), meanwhile=feed_late)
         self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
-        thread.join()
-        self.assertEqual(early, [(0, ["10.1.1.1"])])
         self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]), tcp=True)
         self.expect("c.x.svc.cluster.local", (3, []))
         self.feed_all("b.x.svc.cluster.local")
