@@ -29,9 +29,17 @@ done
 '''
 
 
+class Process(suite.Process):
+    def _is_overdue(self):
+        """Lets the time limit pass for the case that hangs."""
+        if 'hangs' in self.text:
+            self.since -= suite.LIMIT_S
+        return super()._is_overdue()
+
+
 class Harness(unittest.TestCase):
     def run_fake(self, *names):
-        with tempfile.TemporaryDirectory() as cache, mock.patch.object(suite, 'LIMIT_S', 1):
+        with tempfile.TemporaryDirectory() as cache, mock.patch.object(suite, 'Process', Process):
             program = Path(cache, 'bin/e2e.test')
             program.parent.mkdir()
             program.write_text(FAKE_SUITE)
