@@ -302,10 +302,10 @@ START_TEST(a_killed_agents_pods_are_adopted)
 }
 END_TEST
 
-static void start_short(void)
+static void start_until_signal(void)
 {
     struct rig_spec spec;
-    rig_script(&rig, &spec, 1, "echo up; sleep 0.3; exit 11");
+    rig_script(&rig, &spec, 1, "trap 'exit 11' USR1; echo up; sleep 777 & wait");
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 1, "up");
 }
@@ -313,7 +313,9 @@ static void start_short(void)
 /* The next agent learns of an exit that happened while no agent was running. */
 START_TEST(an_exit_without_an_agent_is_not_lost)
 {
-    in_doomed_agent(start_short, "1");
+    in_doomed_agent(start_until_signal, "1");
+    const pid_t pid = find_pid(1);
+    ck_assert(pid > 0 && kill(pid, SIGUSR1) == 0);
     while (find_pid(1) > 0)
         uv_sleep(10);
     rig_open(&rig);
@@ -344,16 +346,22 @@ static void start_limited(void)
         uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
 }
 
+static bool has_no_processes(struct rig *r, void *user)
+{
+    return !rig_has_processes(r);
+}
+
 /* The shim kills the pod at its deadline. An agent that has just restarted and has no new deadline
  * must not restart the pod, because another node may be running one with the same name. */
 START_TEST(an_adopted_pod_does_not_outlive_its_deadline)
 {
     in_doomed_agent(start_limited, "1");
     pid_t pid = find_pid(1);
-    boot_ms_t from_boot_ms = boot_now_ms();
     rig_open(&rig);
     ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].pid, pid);
-    while (boot_now_ms() < from_boot_ms + LIMIT_MS + 1500)
+    rig_wait(&rig, has_no_processes, NULL, "the deadline");
+    /* A restart would follow within the longest backoff. */
+    for (boot_ms_t until_boot_ms = boot_now_ms() + 1500; boot_now_ms() < until_boot_ms;)
         uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
     ck_assert(!rig_has_processes(&rig));
     runtime_limit_pod(rig.runtime, rig_id(1), boot_now_ms() + 600000);
