@@ -11,6 +11,8 @@ quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE', 
 check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep], link_args: '-Wl,--wrap=_mark_point',
   include_directories: [include_directories('lib'), base_inc],
   link_with: static_library('test_support', 'lib/mark_point.c', 'lib/privileges.c', include_directories: base_inc, c_args: gnu_source))
+fake_clock_dep = declare_dependency(link_with: static_library('fake_clock', 'lib/fake_clock.c', include_directories: base_inc,
+  dependencies: quick_build_dep, c_args: gnu_source))
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
 

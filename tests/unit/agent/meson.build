@@ -36,7 +36,8 @@ foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults',
       'volume_send': ['-Wl,--wrap=core_get,--wrap=runtime_uses_path,--wrap=volume_find'],
       'image_load': ['-Wl,--wrap=image_load_begin,--wrap=image_load_finish,--wrap=image_load_abort']}.get(name, []),
     include_directories: [agent_test_inc, include_directories('../../../src/node/build')],
-    dependencies: [agent_test_deps, api_dep, build_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, http_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep]),
+    dependencies: [agent_test_deps, api_dep, build_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, http_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep,
+      name == 'configs' ? fake_clock_dep : []]),
     suite: 'unit', timeout: 120)
 endforeach
 test('agent/image_scope', executable('test_agent_image_scope', 'test_image_scope.c', c_args: gnu_source,

@@ -20,6 +20,7 @@
 #include "src/agent/podspec/objects.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/state/crash_quarantine.h"
+#include "tests/lib/fake_clock.h"
 #include "tests/lib/privileges.h"
 
 #define MIB        ((size_t)1 << 20)
@@ -116,7 +117,7 @@ bool __wrap_quarantine_enter_pod(struct agent *owner, const uint8_t pod_uid[stat
     refreshed[refreshed_count++] = pod_uid[0];
     if (is_calm)
         return true;
-    usleep(5000);
+    fake_clock_advance_ms(5);
     configs_refresh(owner);
     return false;
 }
@@ -188,7 +189,7 @@ END_TEST
 START_TEST(changes_do_not_postpone_the_renewal_of_tokens)
 {
     configs_refresh(&agent);
-    usleep(5000);
+    fake_clock_advance_ms(5);
     uv_update_time(agent.loop);
     configs_refresh_pod(&agent, add_pod("n/p"));
     const uint64_t due_ms = uv_timer_get_due_in(&pods.renewal_timer);

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "http1/framing.h"
+#include "tests/lib/fake_clock.h"
 
 #define WRITABLE_BYTES ((size_t)64 << 10)
 
@@ -21,6 +22,7 @@ bool fake_terminal, fake_input_terminal;
 const char *fake_server_variable;
 const char *fake_home;
 const char *fake_editor;
+uint32_t fake_editor_takes_ms;
 const char *fake_kubeconfig_variable;
 char fake_server[512];
 
@@ -123,7 +125,7 @@ static void end_request(struct connection *connection)
         const struct fake_exchange *exchange = next_exchange(connection);
         if (exchange->contains != NULL)
             EXPECT_HAS(buf_text(&connection->body), exchange->contains);
-        uv_sleep(exchange->takes_ms);
+        fake_clock_advance_ms(exchange->takes_ms);
         put_response(connection, exchange);
     }
     connection->answered = false;
@@ -248,6 +250,7 @@ int fake_transport_make(uv_loop_t *loop, const struct cli_server *server,
 
 void fake_script(const struct fake_exchange *script, size_t script_count)
 {
+    fake_clock_skip_idle_time();
     memset(&agent, 0, sizeof(agent));
     agent.script = script;
     agent.script_count = script_count;
@@ -268,6 +271,8 @@ size_t fake_opened_count(void)
 
 static const char *fake_environment(const char *name)
 {
+    if (string_equal(name, "EDITOR"))
+        fake_clock_advance_ms(fake_editor_takes_ms);
     return string_equal(name, "SHOAL_SERVER") ? fake_server_variable
            : string_equal(name, "HOME")       ? fake_home
            : string_equal(name, "EDITOR")     ? fake_editor

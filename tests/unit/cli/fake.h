@@ -1,5 +1,6 @@
 /* Runs command lines against a scripted agent over an in-memory transport. The test fails if
- * requests arrive in the wrong order, or if there are too many or too few. */
+ * requests arrive in the wrong order, or if there are too many or too few. The client's pauses and
+ * timeouts take no real time. */
 #ifndef SHOAL_TESTS_CLI_FAKE_H
 #define SHOAL_TESTS_CLI_FAKE_H
 
@@ -43,6 +44,7 @@ extern bool fake_input_terminal;             /* Whether stdin is a terminal. */
 extern const char *fake_server_variable;     /* $SHOAL_SERVER */
 extern const char *fake_home;                /* $HOME */
 extern const char *fake_editor;              /* $EDITOR */
+extern uint32_t fake_editor_takes_ms;        /* Time that passes while it runs. */
 extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */
 /* The addresses, token and TLS name that the last transport was created with. */
 extern char fake_server[512];

@@ -248,11 +248,11 @@ START_TEST(test_delete_honors_its_timeout)
         {.request = "GET /api/v1/namespaces/default/pods",
          .status = 200,
          .body = LIST(RUNNING("web-0", "m1")),
-         .takes_ms = 1100},
+         .takes_ms = 61000},
     };
-    struct fake_run run = FAKE_RUN(script, "delete", "deploy/web", "--timeout", "1s");
+    struct fake_run run = FAKE_RUN(script, "delete", "deploy/web", "--timeout", "60s");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "after 1s 1 pod is still terminating: web-0");
+    EXPECT_HAS(run.err, "after 60s 1 pod is still terminating: web-0");
     fake_run_fini(&run);
 }
 END_TEST

@@ -127,7 +127,8 @@ START_TEST(test_a_long_edit_is_saved_over_a_new_connection)
 {
     static const struct fake_exchange script[] = {{.status = 200, .body = CONFIG("1", "blue")},
                                                   {.status = 200, .body = "{}"}};
-    fake_editor = "sleep 5; sed -i s/blue/red/";
+    fake_editor = "sed -i s/blue/red/";
+    fake_editor_takes_ms = 5000;
     struct fake_run run = FAKE_RUN(script, "edit", "configmap", "c");
     ck_assert_str_eq(run.out, "configmap/c edited\n");
     ck_assert_uint_eq(run.opened_count, 2);

@@ -6,7 +6,7 @@ foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'],
                ['overlay', 'integration'], ['tools', 'integration']]
   test('node/image/' + row[0],
     executable('test_image_' + row[0], 'test_' + row[0] + '.c', link_with: image_fixture, c_args: gnu_source,
-      dependencies: image_test_deps + (row[0] == 'crash' ? [worker_threads_dep] : []),
+      dependencies: image_test_deps + {'crash': [worker_threads_dep], 'pull': [fake_clock_dep]}.get(row[0], []),
       link_args: {'pull': ['-Wl,--wrap=syncfs,--wrap=fd_read_full'], 'planted': ['-Wl,--wrap=worker_start']}.get(row[0], [])),
     suite: row[1], timeout: 180)
 endforeach

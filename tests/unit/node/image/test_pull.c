@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "image/repair.h"
+#include "tests/lib/fake_clock.h"
 #include "tests/unit/node/image/image_fixture.h"
 
 #define NAME "registry.lan:5000/web:1"
@@ -400,6 +401,7 @@ END_TEST
 
 START_TEST(an_interrupted_download_resumes)
 {
+    fake_clock_skip_sleeps();
     struct image_store *store = fixture_store();
     publish(PACK_PLAIN);
     ck_assert_int_eq(pull(store, NAME), 0);
@@ -429,6 +431,7 @@ static const struct {
 
 START_TEST(a_retry_succeeds_after_corrupt_data)
 {
+    fake_clock_skip_sleeps();
     for (int of_config = 0; of_config < 2; of_config++) {
         struct image_store *store = fixture_store();
         struct image *image = NULL;

@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "src/node/repository/files.h"
 #include "src/node/repository/format/rfc3339.h"
+#include "tests/lib/fake_clock.h"
 #include "tests/unit/node/repository/faulty_storage.h"
 #include "tests/unit/node/repository/fixture.h"
 
@@ -344,8 +345,8 @@ END_TEST
 START_TEST(a_call_can_wait_for_a_lock)
 {
     struct timespec time = clock_read(CLOCK_REALTIME);
-    faulty_storage_copy(saved, storage);
-    time.tv_sec -= 30 * 60 - 2; /* It is stale in two seconds. */
+    fake_clock_skip_sleeps();
+    time.tv_sec -= 30 * 60 - 30; /* It is stale in 30 s. */
     write_lock(rfc3339_text(time).text, true);
     repository->lock_wait_ms = 60000;
     EXPECT_OK(run_backup());
@@ -379,7 +380,7 @@ int main(void)
 {
     Suite *suite = suite_create("repository faults");
     TCase *faults = tcase_create("faults"), *large = tcase_create("large");
-    tcase_add_unchecked_fixture(faults, setup, teardown);
+    tcase_add_checked_fixture(faults, setup, teardown);
     tcase_set_timeout(faults, 60);
     tcase_add_loop_test(faults, backups_and_prunes_survive_crashes_and_lies, 0, 2 * 3);
     tcase_add_loop_test(faults, an_interrupted_creation_resumes, 0, 2);
@@ -393,7 +394,7 @@ int main(void)
     tcase_add_test(faults, a_call_can_wait_for_a_lock);
     tcase_add_test(faults, a_holder_renews_its_lock_and_notices_its_removal);
     suite_add_tcase(suite, faults);
-    tcase_add_unchecked_fixture(large, setup, teardown);
+    tcase_add_checked_fixture(large, setup, teardown);
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 60);
     tcase_add_loop_test(large, every_call_survives_every_fault, 0,

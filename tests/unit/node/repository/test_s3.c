@@ -1,5 +1,6 @@
 /* Tests the S3 client against scripted responses. tests/release/repository uses real servers. */
 #include <netinet/in.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include "os/file.h"
 #include "repository/s3.h"
 #include "src/node/repository/storage/backend.h"
+#include "tests/lib/fake_clock.h"
 #include "tests/lib/privileges.h"
 #include "tests/unit/node/repository/fixture.h"
 
@@ -44,8 +46,10 @@ static void respond(int fd, const char *response)
         atomic_store(&cancelled, true);
         (void)fd_read_full(fd, &byte, 1);
     } else if (string_equal(response, TRICKLE)) {
-        for (int result = fd_write_all(fd, OK(""), strlen(OK(""))); result == 0; usleep(20000))
-            result = fd_write_all(fd, "x", 1);
+        struct pollfd hangup = {.fd = fd, .events = POLLRDHUP};
+        (void)fd_write_all(fd, OK(""), strlen(OK("")));
+        while (poll(&hangup, 1, 20) == 0)
+            (void)fd_write_all(fd, "x", 1);
     } else {
         (void)fd_write_all(fd, response, strlen(response));
     }
@@ -81,6 +85,7 @@ static void start(const char *const *responses, uint32_t idle_timeout_ms)
     socklen_t size_bytes = sizeof(address);
     server.fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     server.responses = responses;
+    fake_clock_skip_sleeps();
     ck_assert(bind(server.fd, (struct sockaddr *)&address, size_bytes) == 0 &&
               listen(server.fd, 8) == 0 &&
               getsockname(server.fd, (struct sockaddr *)&address, &size_bytes) == 0 &&

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "src/node/tcp/query_internal.h"
 #include "tcp/parser.h"
+#include "tests/lib/fake_clock.h"
 
 /* ---- The worker, whose result is its PID */
 
@@ -138,6 +139,8 @@ START_TEST(a_faulty_worker_affects_only_its_query)
     struct attempt attempt;
     start(&attempt, "a", 1, faults[_i]);
     (void)query_healthy_pod("a");
+    if (strcmp(faults[_i], "hang") == 0)
+        fake_clock_advance_ms(TCP_QUERY_DELAY_MS_MAX);
     (void)await(&attempt, TCP_QUERY_INCONCLUSIVE);
     (void)query_healthy_pod("a");
 }
@@ -198,6 +201,16 @@ START_TEST(a_slow_pod_costs_no_new_worker)
 }
 END_TEST
 
+/* Returns true if every busy worker waits for its pod, so that only time can change anything. */
+static bool are_workers_blocked(const struct attempt *attempts, int count)
+{
+    size_t blocked_count = 0;
+    for (int i = 0; i < count; i++)
+        blocked_count +=
+            attempts[i].query != NULL && tcp_query_take_delay_ms(attempts[i].query) == 0;
+    return blocked_count == busy_count();
+}
+
 START_TEST(a_namespace_gets_workers_slowly_and_then_one_per_pod)
 {
     struct attempt attempts[2 * TCP_QUERY_WORKERS_CROWDED];
@@ -206,7 +219,9 @@ START_TEST(a_namespace_gets_workers_slowly_and_then_one_per_pod)
     for (int i = 0; i < count; i++)
         start(&attempts[i], "a", 1 + i % pods_count, "partial");
     while (!TAILQ_EMPTY(&parsers->waiting) || busy_count() == 0) {
-        uv_run(&loop, UV_RUN_ONCE);
+        const bool is_blocked = are_workers_blocked(attempts, count);
+        fake_clock_advance_ms(is_blocked ? QUEUE_MS : 0);
+        uv_run(&loop, is_blocked ? UV_RUN_NOWAIT : UV_RUN_ONCE);
         ck_assert_uint_le(busy_count(), 1 + (uv_now(&loop) - began_ms) / QUEUE_MS);
         ck_assert_int_lt((int)busy_count(), TCP_QUERY_WORKERS_CROWDED + pods_count);
     }

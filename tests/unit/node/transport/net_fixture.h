@@ -14,10 +14,14 @@
 
 #include "base/memory.h"
 #include "seal/random.h"
+#include "tests/lib/fake_clock.h"
 #include "transport/net.h"
 #include "transport/tunnel.h"
 
 #define PATIENCE_MS 20000
+/* The default timeouts of a node in the fixture. They expire only in pass_time(). */
+#define SETUP_TIMEOUT_MS (3 * PATIENCE_MS)
+#define IDLE_TIMEOUT_MS  (2 * SETUP_TIMEOUT_MS)
 
 struct node {
     struct net *net;
@@ -188,7 +192,18 @@ static inline void node_on_duplicate(void *context, const struct address *from)
     node->duplicates_count++;
 }
 
-/* Opens a node on 127.0.0.1. `config` may be NULL. A port in `node->address` is reused. */
+/* Returns a loopback address that belongs to this process, so that no other test can take a port
+ * that this one has closed. */
+static inline struct address own_address(void)
+{
+    struct address address;
+    const uint32_t ip = htonl(0x7f800000 | (uint32_t)getpid());
+    ck_assert_int_eq(address_parse("127.0.0.1", 0, &address, &fixture_error), 0);
+    memcpy(address.ip + 12, &ip, sizeof(ip));
+    return address;
+}
+
+/* Opens a node on own_address(). `config` may be NULL. A port in `node->address` is reused. */
 static inline void node_open(struct node *node, uint8_t cluster, const struct net_config *config)
 {
     static uint64_t generation = 1000;
@@ -212,7 +227,13 @@ static inline void node_open(struct node *node, uint8_t cluster, const struct ne
     fixture_know(&node->identity);
     node->cluster = fixture_cluster(cluster);
     if (node->address.port == 0)
-        ck_assert_int_eq(address_parse("127.0.0.1", 0, &node->address, &fixture_error), 0);
+        node->address = own_address();
+    if (filled.connect_timeout_ms == 0)
+        filled.connect_timeout_ms = SETUP_TIMEOUT_MS;
+    if (filled.handshake_timeout_ms == 0)
+        filled.handshake_timeout_ms = SETUP_TIMEOUT_MS;
+    if (filled.idle_timeout_ms == 0)
+        filled.idle_timeout_ms = IDLE_TIMEOUT_MS;
     filled.listen = node->address;
     filled.identity = &node->identity;
     filled.cluster = &node->cluster;
@@ -244,6 +265,13 @@ static inline void fixture_on_tick(uv_timer_t *timer)
         uv_timer_stop(&fixture_patience);                                                          \
     } while (0)
 
+/* Advances the clock, and runs the timers that are then due. */
+static inline void pass_time(uint32_t duration_ms)
+{
+    fake_clock_advance_ms(duration_ms);
+    uv_run(&fixture_loop, UV_RUN_NOWAIT);
+}
+
 static inline void node_close(struct node *node)
 {
     bool closed = false;
@@ -274,25 +302,25 @@ static inline void fixture_teardown(void)
     ck_assert_int_eq(uv_loop_close(&fixture_loop), 0);
 }
 
-/* Returns a plain socket of `type` on 127.0.0.1, and stores its address. */
+static inline struct sockaddr_in raw_name(const struct address *address)
+{
+    struct sockaddr_in name = {.sin_family = AF_INET, .sin_port = htons(address->port)};
+    memcpy(&name.sin_addr, address->ip + 12, sizeof(name.sin_addr));
+    return name;
+}
+
+/* Returns a plain socket of `type` on own_address(), and stores its address. */
 static inline int raw_socket(int type, struct address *ret_address)
 {
-    struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    *ret_address = own_address();
+    struct sockaddr_in name = raw_name(ret_address);
     socklen_t size_bytes = sizeof(name);
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     ck_assert_int_ge(fd, 0);
     ck_assert_int_eq(bind(fd, (struct sockaddr *)&name, size_bytes), 0);
     ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&name, &size_bytes), 0);
-    ck_assert_int_eq(address_parse("127.0.0.1", ntohs(name.sin_port), ret_address, &fixture_error),
-                     0);
+    ret_address->port = ntohs(name.sin_port);
     return fd;
-}
-
-static inline struct sockaddr_in raw_name(const struct address *address)
-{
-    return (struct sockaddr_in){.sin_family = AF_INET,
-                                .sin_port = htons(address->port),
-                                .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
 static inline void raw_send(int fd, const struct address *to, const void *data, size_t size_bytes)

@@ -84,10 +84,8 @@ END_TEST
 /* Fails without the loop over connections in net_set_cluster(). */
 START_TEST(test_a_removed_key_closes_its_streams)
 {
-    /* Rules out an idle timeout as the cause. */
-    const struct net_config config = {.idle_timeout_ms = 2 * PATIENCE_MS};
-    node_open(&alice, 1, &config);
-    node_open(&bob, 1, &config);
+    node_open(&alice, 1, NULL);
+    node_open(&bob, 1, NULL);
     uint8_t first = alice.cluster.keys[0].id;
     send_text(&alice, &bob, "hello");
     run_until(bob.messages_count == 1);
@@ -187,27 +185,15 @@ struct capture {
     size_t count;
 };
 
-static struct sockaddr_in sockaddr_of(const struct address *address)
-{
-    struct sockaddr_in sockaddr = {.sin_family = AF_INET, .sin_port = htons(address->port)};
-    memcpy(&sockaddr.sin_addr, address->ip + 12, 4);
-    return sockaddr;
-}
-
 static void capture_open(struct capture *capture)
 {
-    struct sockaddr_in bound = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size_bytes = sizeof(bound);
-    *capture = (struct capture){.fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0)};
-    ck_assert_int_eq(bind(capture->fd, (struct sockaddr *)&bound, size_bytes), 0);
-    ck_assert_int_eq(getsockname(capture->fd, (struct sockaddr *)&bound, &size_bytes), 0);
-    ck_assert_int_eq(
-        address_parse("127.0.0.1", ntohs(bound.sin_port), &capture->address, &fixture_error), 0);
+    *capture = (struct capture){0};
+    capture->fd = raw_socket(SOCK_DGRAM | SOCK_NONBLOCK, &capture->address);
 }
 
 static void play(struct capture *capture, size_t index, size_t size_bytes, const struct node *to)
 {
-    struct sockaddr_in sockaddr = sockaddr_of(&to->address);
+    struct sockaddr_in sockaddr = raw_name(&to->address);
     ck_assert_int_eq(sendto(capture->fd, capture->packets[index], size_bytes, 0,
                             (struct sockaddr *)&sockaddr, sizeof(sockaddr)),
                      (ssize_t)size_bytes);

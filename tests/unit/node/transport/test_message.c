@@ -7,10 +7,10 @@
 static struct node alice;
 static struct node bob;
 
-static void open_both(const struct net_config *config)
+static void open_both(void)
 {
-    node_open(&alice, 1, config);
-    node_open(&bob, 1, config);
+    node_open(&alice, 1, NULL);
+    node_open(&bob, 1, NULL);
 }
 
 static void close_both(void)
@@ -30,7 +30,7 @@ START_TEST(messages_of_every_size_arrive_whole)
 {
     static const size_t sizes[] = {
         0, 1, 65534, 65535, 65536, 131070, 131071, 1 << 20, NET_MESSAGE_BYTES_MAX};
-    open_both(NULL);
+    open_both();
     bob.echoes = true;
     uint8_t *data = malloc(NET_MESSAGE_BYTES_MAX);
     for (size_t i = 0; i < NET_MESSAGE_BYTES_MAX; i++)
@@ -59,7 +59,7 @@ END_TEST
 
 START_TEST(many_messages_keep_their_order)
 {
-    open_both(NULL);
+    open_both();
     for (int i = 0; i < 200; i++) {
         char text[16];
         TEXT_FORMAT(text, "%d", i);
@@ -77,7 +77,7 @@ END_TEST
 
 START_TEST(a_seed_is_reached_by_address_alone)
 {
-    open_both(NULL);
+    open_both();
     send_text(&alice, 0, &bob.address, "who are you?");
     send_text(&alice, 0, &bob.address, "and again");
     run_until(bob.messages_count == 2);
@@ -93,7 +93,7 @@ END_TEST
 START_TEST(failures_are_reported_once_with_their_reason)
 {
     struct node carol = {.net = NULL};
-    open_both(NULL);
+    open_both();
     node_open(&carol, 9, NULL);
     struct address nobody;
     int fd = raw_socket(SOCK_STREAM, &nobody);
@@ -131,7 +131,7 @@ END_TEST
 START_TEST(an_invalid_address_is_reported_from_the_loop)
 {
     struct address nowhere;
-    open_both(NULL);
+    open_both();
     ck_assert_int_eq(address_parse("255.255.255.255:1", 0, &nowhere, &fixture_error), 0);
     send_text(&alice, 5, &nowhere, "x");
     ck_assert_uint_eq(alice.failures_count, 0);
@@ -142,7 +142,7 @@ END_TEST
 
 START_TEST(a_peer_that_dies_mid_message_is_detected_and_reconnected)
 {
-    open_both(NULL);
+    open_both();
     send_text(&alice, bob.identity.id, &bob.address, "first");
     run_until(bob.messages_count == 1);
     uint8_t *data = calloc(1, NET_MESSAGE_BYTES_MAX);
@@ -168,7 +168,7 @@ END_TEST
 
 START_TEST(a_slow_peer_fills_the_queue_and_nothing_else)
 {
-    open_both(NULL);
+    open_both();
     uint8_t *data = calloc(1, NET_MESSAGE_BYTES_MAX);
     struct bytes large = {data, NET_MESSAGE_BYTES_MAX - 100};
     unsigned sent_count = 0;
@@ -195,10 +195,10 @@ END_TEST
 
 START_TEST(an_idle_connection_closes_cleanly)
 {
-    struct net_config config = {.idle_timeout_ms = 50};
-    open_both(&config);
+    open_both();
     send_text(&alice, bob.identity.id, &bob.address, "one");
     run_until(bob.messages_count == 1);
+    pass_time(IDLE_TIMEOUT_MS);
     run_until(stats_of(&alice)->connections_count == 0 && stats_of(&bob)->connections_count == 0);
     ck_assert_uint_eq(alice.failures_count + bob.failures_count, 0);
     send_text(&bob, alice.identity.id, &alice.address, "two");
@@ -210,7 +210,7 @@ END_TEST
 
 START_TEST(a_forgotten_peer_is_disconnected_silently)
 {
-    open_both(NULL);
+    open_both();
     send_text(&alice, bob.identity.id, &bob.address, "one");
     run_until(bob.messages_count == 1);
     net_forget_peer(alice.net, bob.identity.id);
@@ -241,11 +241,10 @@ static int half_connect(const struct address *from, const struct address *to)
 START_TEST(incomplete_handshakes_expire_and_block_no_peer)
 {
     enum { SOURCES = NET_HANDSHAKES_MAX / NET_HANDSHAKES_PER_SOURCE_MAX + 2 };
-    struct net_config config = {.handshake_timeout_ms = 1000};
     int fds[SOURCES][NET_HANDSHAKES_PER_SOURCE_MAX + 2];
     struct address from;
     ck_assert_int_eq(address_parse("127.0.9.0", 0, &from, &fixture_error), 0);
-    open_both(&config);
+    open_both();
     for (size_t i = 0; i < SOURCES; i++) {
         from.ip[15] = (uint8_t)(i + 1);
         for (size_t j = 0; j < NET_HANDSHAKES_PER_SOURCE_MAX + 2; j++)
@@ -258,6 +257,7 @@ START_TEST(incomplete_handshakes_expire_and_block_no_peer)
     send_text(&alice, bob.identity.id, &bob.address, "let me in");
     run_until(bob.messages_count == 1);
     ck_assert_uint_le(stats_of(&bob)->connections_count, NET_HANDSHAKES_MAX + 1);
+    pass_time(SETUP_TIMEOUT_MS);
     run_until(stats_of(&bob)->connections_count == 1);
     ck_assert_uint_gt(stats_of(&bob)->streams_timed_out, 0);
     for (size_t i = 0; i < SOURCES; i++)
@@ -278,7 +278,7 @@ START_TEST(a_subnet_is_blocked)
     int datagram = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(address_parse("127.0.9.0", 0, &subnet, &fixture_error), 0);
     ck_assert_int_eq(address_parse("127.0.10.1", 0, &outside, &fixture_error), 0);
-    open_both(NULL);
+    open_both();
     ck_assert_int_eq(net_block_subnet(bob.net, &subnet, 24, &fixture_error), 0);
     ck_assert_int_eq(bind(stream, (struct sockaddr *)&name, sizeof(name)), 0);
     ck_assert_int_eq(bind(datagram, (struct sockaddr *)&name, sizeof(name)), 0);
@@ -309,7 +309,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
          SEAL_UNKNOWN_KEY},
         {"\x02\x01zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60, SEAL_FORGED},
     };
-    open_both(NULL);
+    open_both();
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         uint64_t before = stats_of(&bob)->streams_rejected[cases[i].verdict];
         int fd = raw_connect(&bob.address);
@@ -351,7 +351,7 @@ END_TEST
 START_TEST(a_member_that_violates_the_protocol_is_disconnected)
 {
     struct rogue rogue = {.fd = -1};
-    open_both(NULL);
+    open_both();
     const struct net_stats *stats = stats_of(&bob);
 
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);

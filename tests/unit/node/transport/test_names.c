@@ -155,6 +155,7 @@ END_TEST
 START_TEST(an_absent_or_unresponsive_name_server)
 {
     enter_own_world();
+    fake_clock_skip_idle_time();
     ask("any.example");
     ck_assert_int_ne(found_error.code, ERROR_NONE);
     ck_assert_ptr_nonnull(strstr(found_error.message, "any.example"));

@@ -434,7 +434,7 @@ START_TEST(a_failed_tunnel_is_explained)
     open_near(0, &nobody);
     run_until(near_end.closed_count == 1);
     ck_assert_int_eq(near_end.error.errnum, ECONNREFUSED);
-    ck_assert_ptr_nonnull(strstr(near_end.error.message, "cannot connect to 127.0.0.1:"));
+    ck_assert_ptr_nonnull(strstr(near_end.error.message, "cannot connect to 127."));
     open_near(0, &outsider.address);
     run_until(near_end.closed_count == 2);
     ck_assert_int_eq(near_end.error.code, ERROR_DENIED);

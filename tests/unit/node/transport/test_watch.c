@@ -16,21 +16,15 @@ static void run_until_watched(struct node *node, struct node *by, uint64_t times
     run_until(stats_of(node)->streams_accepted == times && stats_of(by)->streams_opened == times);
 }
 
-static void pass_time(uint64_t ms)
-{
-    uint64_t until_ms = uv_now(&fixture_loop) + ms;
-    run_until(uv_now(&fixture_loop) >= until_ms);
-}
-
 /* Fails without the call to `on_watch_lost`. The idle timeout does not apply to watches. */
 START_TEST(a_lost_watch_is_reported_once_and_immediately)
 {
-    const struct net_config config = {.idle_timeout_ms = 50, .handshake_timeout_ms = 60};
-    node_open(&alice, 1, &config);
-    node_open(&bob, 1, &config);
+    node_open(&alice, 1, NULL);
+    node_open(&bob, 1, NULL);
     watch(&alice, &bob);
     run_until_watched(&bob, &alice, 1);
-    pass_time(200);
+    for (int i = 0; i < 4; i++)
+        pass_time(IDLE_TIMEOUT_MS);
     ck_assert_uint_eq(alice.watches_lost_count, 0);
     ck_assert_uint_eq(stats_of(&alice)->connections_count, 1);
     node_close(&bob);
