@@ -8,13 +8,18 @@ add_test_setup('all', env: test_env, timeout_multiplier: 3)
 # There are hundreds of test programs. Their own code is not worth optimizing, and mold links them ten times as fast.
 quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE', '-Wno-string-concatenation'],
   link_args: cc.get_supported_link_arguments('-fuse-ld=mold'))
-check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep], link_args: '-Wl,--wrap=_mark_point',
+# An unchecked fixture shares its files between tests. Nothing defines its wrapper, so a program that has one does not link.
+check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep],
+  link_args: '-Wl,--wrap=_mark_point,--wrap=tcase_add_unchecked_fixture',
   include_directories: [include_directories('lib'), base_inc],
   link_with: static_library('test_support', 'lib/mark_point.c', 'lib/privileges.c', include_directories: base_inc, c_args: gnu_source))
 fake_clock_dep = declare_dependency(link_with: static_library('fake_clock', 'lib/fake_clock.c', include_directories: base_inc,
   dependencies: quick_build_dep, c_args: gnu_source))
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
+
+# The first argument of each test that uses Python's unittest.
+run_unittest = files('lib/run_unittest.py')
 
 subdir('unit')
 if client_only
@@ -30,5 +35,5 @@ subdir('cluster/planted')
 alias_target('test-tools', load_exe, peers_exe, planted_exe, repository_tool)
 
 foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
-  test(script, find_program('python3'), args: files(script), suite: 'unit', timeout: 60)
+  test(script, find_program('python3'), args: [run_unittest, files(script)], suite: 'unit', timeout: 60)
 endforeach

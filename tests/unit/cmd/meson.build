@@ -10,4 +10,4 @@ foreach name : ['commands', 'local', 'transport']
     executable('test_cmd_' + name, 'test_' + name + '.c', dependencies: [cmd_dep, check_dep], c_args: gnu_source),
     suite: 'unit', timeout: 60)
 endforeach
-test('cmd/libraries', find_program('python3'), args: files('test_libraries.py'), suite: 'unit', timeout: 60)
+test('cmd/libraries', find_program('python3'), args: [run_unittest, files('test_libraries.py')], suite: 'unit', timeout: 60)

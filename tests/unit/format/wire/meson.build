@@ -23,7 +23,7 @@ python = find_program('python3')
 test('format/wire/decode.py', python, args: [files('decode.py'), golden_files], suite: 'golden', timeout: 120,
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('format/wire/golden-verify', generate_wire, args: ['--golden', '--verify'], suite: 'golden', timeout: 60)
-test('format/wire/schema', python, args: [files('test_schema.py')], suite: 'unit', timeout: 60,
+test('format/wire/schema', python, args: [run_unittest, files('test_schema.py')], suite: 'unit', timeout: 60,
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
 
 # Runs the same tests on a schema that uses every feature of the schema language.
