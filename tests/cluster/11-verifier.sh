@@ -1,6 +1,24 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # expect_fail sets $output.
-# Tests that the check after every case (state.py) detects each kind of leak.
+# Tests that cases are isolated: the runner clears their output, and its check (state.py) detects each kind of leak.
+
+_event_reasons() { machine_exec "$1" shoal get events -o 'jsonpath={.items[*].reason}'; }
+
+case_a_case_sees_no_output_of_an_earlier_one() {
+    local name
+    given_cluster
+    machine_exec m1 shoal create deployment web --image shoal.example/web:1 --replicas 5
+    expect_soon_match 30 "the Events" Started _event_reasons m2
+    then_deleted web
+    echo earlier-output | tee -a "$(machine_log m1)" >"$MACHINES_DIR/shared/file"
+    machine_exec m6 mkdir -p /tmp/kube
+    verify_cluster
+    clear_earlier_output
+    for name in $(cluster_names); do expect_no_match "the Events on $name" Started "$(_event_reasons "$name")"; done
+    expect_no_match "the log" earlier-output "$(<"$(machine_log m1)")"
+    expect_equal "the shared files" "" "$(ls -A "$MACHINES_DIR/shared")"
+    expect_fail 1 machine_exec m6 test -e /tmp/kube
+}
 
 case_the_verifier_names_what_a_case_leaves_behind() {
     local leak

@@ -4,8 +4,8 @@
     state.py verify RUN_DIRECTORY SHOAL    waits until the state equals the one on standard input
 
 The state is a JSON object with lists of facts. Both commands exit with status 1 after TIMEOUT_S and say what differs.
-Events, tombstones, logs of deleted pods and volumes in the trash are not part of the state: they expire on their own,
-and a case cannot remove them.
+Tombstones, logs of deleted pods and volumes in the trash are not part of the state: they expire on their own, and a
+case cannot remove them. The runner deletes the Events.
 """
 import contextlib
 import glob

@@ -47,12 +47,20 @@ _create_cluster() {
 # verify_cluster: fails, and names the differences, if the shared cluster does not return to its baseline.
 verify_cluster() { [[ ! -e $MACHINES_DIR/baseline ]] || cluster_state verify <"$MACHINES_DIR/baseline"; }
 
-# clear_scratch_files: empties the machines' logs and their shared directory, so that a case sees only its own output.
-clear_scratch_files() {
+# clear_earlier_output: removes the Events, kubectl's cache, the machines' logs and the contents of their shared directory,
+# so that a case sees only its own.
+clear_earlier_output() {
     local log
     [[ -e $MACHINES_DIR/baseline ]] || return 0
+    expect_soon_match 30 "the Events of earlier cases" '"items":\[\]' _delete_events
+    machine_exec m6 rm -rf /tmp/kube
     for log in "$MACHINES_DIR"/machines/*/log/*.log; do : >"$log"; done
     find "$MACHINES_DIR/shared" -mindepth 1 -xdev -delete
+}
+
+# Prints the Events that it found. Those of a case's own namespaces were deleted with them.
+_delete_events() {
+    machine_exec m1 curl -sS -X DELETE --unix-socket /run/shoal/shoal.sock http://shoal/api/v1/namespaces/default/events
 }
 
 # digests_agree [NAME...]: succeeds if these nodes, by default all, have the same state and the same live members.
