@@ -172,6 +172,7 @@ compose_editor() {
 
 case_up_builds_for_the_editor_of_one_namespace() {
     local before
+    discard_cluster # A tenant cannot take a port that an earlier case used in the last 15 minutes.
     given_disposable_cluster
     machine_exec m1 shoal create namespace team
     machine_exec m1 shoal access create editor --role edit --namespace team
@@ -188,7 +189,7 @@ services:
     command: httpd -f -p 8000 -h /site
     init: true
     volumes: ["site:/site"]
-    ports: ["8191:8000"] # Only this case uses the port, because a tenant cannot take one that had another owner.
+    ports: ["8191:8000"]
 secrets: {token: {environment: TOKEN}}
 volumes: {site: {}}
 YAML
