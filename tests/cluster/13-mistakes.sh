@@ -45,8 +45,11 @@ case_an_agent_that_ran_alone_joins_only_if_it_is_empty() {
     expect_fail 1 _join_from_spare m1
     expect_match "with a volume" 'different clusters.*the volume pvc-' "$output"
     machine_exec m6 rm -r "$volume"
-    # A pipe can be read only once. The agent keeps running, so the timeout ends it.
-    expect_fail 124 machine_exec m6 sh -c 'cat /etc/shoal/token | timeout 3 shoal agent --join m1 --token-file -'
+    # A pipe can be read only once.
+    machine_spawn m6 agent bash -c 'exec shoal agent --join m1 --token-file - < <(cat /etc/shoal/token)'
+    cluster_await_members m1 6
+    cluster_await_agent m6
+    machine_signal m6 agent TERM
     cluster_agent_start m6
     cluster_await_members m1 6
     expect_equal "the old files" 'key ring state.mdb' "$(machine_exec m6 sh -c 'ls /var/lib/shoal/cluster-*' | xargs)"
