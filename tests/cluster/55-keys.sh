@@ -133,21 +133,20 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
 # Verifies that proto/ fully specifies the protocol: an independent Python decoder must be able to read the agents'
 # traffic.
 case_a_second_implementation_opens_what_agents_send() {
-    local captured=$MACHINES_DIR/captured said pid name
-    local -a states=()
+    local live=$SHOAL_ROOT/tests/unit/format/wire/live.py captured=$MACHINES_DIR/shared/captured said name
+    local -a decode=(python3 "$live" open "$MACHINES_DIR/key" "$captured")
     given_disposable_cluster
-    nsenter -t "$(_machine_pid m2)" --net python3 "$SHOAL_ROOT/tests/unit/format/wire/live.py" capture 6 7600 "$captured" &
-    pid=$!
+    machine_spawn m2 capture python3 -B "$live" capture 7600 "$captured"
     expect_soon 10 "the capture begins" test -e "$captured"
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     machine_signal m5 agent KILL
     cluster_agent_start m5
     await_ready m1 10
-    wait "$pid"
     (umask 077 && machine_exec m1 cat /var/lib/shoal/key >"$MACHINES_DIR/key")
-    for name in $(cluster_names); do states+=("$(machine_dir "$name")/disk/var-lib-shoal/state.mdb"); done
-    said=$(python3 "$SHOAL_ROOT/tests/unit/format/wire/live.py" open "$MACHINES_DIR/key" "$captured" "${states[@]}") || fail "$said"
-    expect_match "what it read" 'datagrams of 5 nodes:.* ack=[1-9].* assignment=[1-9].* member=[1-9].* ping=[1-9]' "$said"
+    for name in $(cluster_names); do decode+=("$(machine_dir "$name")/disk/var-lib-shoal/state.mdb"); done
+    expect_soon_match 30 "what it read" 'datagrams of 5 nodes:.* ack=[1-9].* assignment=[1-9].* member=[1-9].* ping=[1-9]' "${decode[@]}"
+    machine_signal m2 capture KILL
+    said=$("${decode[@]}") || fail "$said"
     expect_match "what it verified" '; [1-9][0-9]* records verified, 0 wrong' "$said"
     machine_exec m1 shoal delete deployment web
 }

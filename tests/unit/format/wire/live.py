@@ -3,9 +3,9 @@
 
 The envelope is implemented in tests/unit/format/seal/envelope_vectors.py, and the messages in decode.py.
 
-usage: live.py capture SECONDS PORT FILE
+usage: live.py capture PORT FILE
            Saves the UDP payloads to that port that enter or leave this network namespace, one per line in hex.
-           Requires root.
+           Runs until it is killed. Requires root.
        live.py open KEY-FILE FILE STATE...
            Unseals and decodes the payloads with the secrets in the nodes' state files. Exits with status 1 if a
            payload cannot be opened or decoded, or if a member record is not signed by that member.
@@ -15,7 +15,6 @@ import os
 import socket
 import struct
 import sys
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "seal")]
@@ -26,16 +25,11 @@ ETH_P_ALL, IPV4, UDP = 3, 0x0800, 17
 HEADER, TAG, SIGNATURE, SIGNATURE_FIELD = 27, 16, 64, bytes.fromhex("0dc440")
 
 
-def capture(seconds, port, path):
+def capture(port, path):
     sniffer = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
-    sniffer.settimeout(0.2)
-    end = time.monotonic() + seconds
-    with open(path, "w", encoding="ascii") as file:
-        while time.monotonic() < end:
-            try:
-                frame = sniffer.recv(65535)
-            except TimeoutError:
-                continue
+    with open(path, "w", encoding="ascii", buffering=1) as file:
+        while True:
+            frame = sniffer.recv(65535)
             ip = frame[14:]
             if frame[12:14] != struct.pack(">H", IPV4) or ip[9] != UDP:
                 continue
@@ -169,9 +163,8 @@ class Reader:
 
 
 def main():
-    if sys.argv[1:2] == ["capture"] and len(sys.argv) == 5:
-        capture(float(sys.argv[2]), int(sys.argv[3]), sys.argv[4])
-        return 0
+    if sys.argv[1:2] == ["capture"] and len(sys.argv) == 4:
+        return capture(int(sys.argv[2]), sys.argv[3])
     if sys.argv[1:2] != ["open"] or len(sys.argv) < 5:
         print(__doc__, file=sys.stderr)
         return 2
