@@ -219,13 +219,15 @@ static bool serves(const struct connection *connection, uint64_t to_id,
 }
 
 /* Finds a connection to the peer. Prefers an open one, whatever its key, to one that is still
- * opening with `key_id`. */
+ * opening with `key_id`. Of the open ones, it takes the newest: after the peer has lost power, an
+ * older one looks open until TCP's next retransmission, which can be many seconds away. */
 static struct connection *find(struct net *net, uint64_t to_id, const struct address *address,
                                uint8_t key_id)
 {
     struct connection *connection = NULL;
     struct connection *opening = NULL;
-    TAILQ_FOREACH (connection, &net->connections, entry) {
+    TAILQ_FOREACH_REVERSE(connection, &net->connections, connection_list, entry)
+    {
         if (!serves(connection, to_id, address))
             continue;
         if (connection->state == CONNECTION_OPEN)

@@ -166,6 +166,23 @@ START_TEST(a_peer_that_dies_mid_message_is_detected_and_reconnected)
 }
 END_TEST
 
+/* A peer that loses power closes nothing. Here, `bob` stays open in place of its old connection. */
+START_TEST(a_restarted_peer_is_answered_on_its_new_connection)
+{
+    open_both();
+    send_text(&alice, bob.identity.id, &bob.address, "first");
+    run_until(bob.messages_count == 1);
+    struct node restarted = {.identity = bob.identity};
+    node_open(&restarted, 1, NULL);
+    alice.echoes = true;
+    send_text(&restarted, alice.identity.id, &alice.address, "I am back");
+    run_until(restarted.messages_count + bob.messages_count == 2);
+    ck_assert_uint_eq(restarted.messages_count, 1);
+    node_close(&restarted);
+    close_both();
+}
+END_TEST
+
 START_TEST(a_slow_peer_fills_the_queue_and_nothing_else)
 {
     open_both();
@@ -397,6 +414,7 @@ int main(void)
     tcase_add_test(cases, failures_are_reported_once_with_their_reason);
     tcase_add_test(cases, an_invalid_address_is_reported_from_the_loop);
     tcase_add_test(cases, a_peer_that_dies_mid_message_is_detected_and_reconnected);
+    tcase_add_test(cases, a_restarted_peer_is_answered_on_its_new_connection);
     tcase_add_test(cases, a_slow_peer_fills_the_queue_and_nothing_else);
     tcase_add_test(cases, an_idle_connection_closes_cleanly);
     tcase_add_test(cases, a_forgotten_peer_is_disconnected_silently);
