@@ -139,7 +139,7 @@ START_TEST(a_faulty_worker_affects_only_its_query)
     struct attempt attempt;
     start(&attempt, "a", 1, faults[_i]);
     (void)query_healthy_pod("a");
-    if (strcmp(faults[_i], "hang") == 0)
+    if (string_equal(faults[_i], "hang"))
         fake_clock_advance_ms(TCP_QUERY_DELAY_MS_MAX);
     (void)await(&attempt, TCP_QUERY_INCONCLUSIVE);
     (void)query_healthy_pod("a");
