@@ -1,5 +1,6 @@
 # Check's default timeout of 4 s is wall-clock time, which is too short on a busy host.
-test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': '4', 'PYTHONDONTWRITEBYTECODE': '1'}
+test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': '4', 'PYTHONDONTWRITEBYTECODE': '1',
+  'ASAN_OPTIONS': 'abort_on_error=1:detect_leaks=1:strict_string_checks=1', 'UBSAN_OPTIONS': 'halt_on_error=1:print_stacktrace=1'}
 # A plain `meson test` runs what needs no privileges and takes little time. See README.md for the suites.
 add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large'}, timeout_multiplier: 3,
   exclude_suites: ['integration', 'minimized', 'replay', 'scenario', 'sim'])

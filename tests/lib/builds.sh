@@ -8,6 +8,7 @@ jobs=$(nproc)
 sim_nodes=20 sim_duration_s=6
 first_level_suites=(unit property golden fuzz seeds) # The suite `integration` joins them where containers can be created.
 
+# tests/meson.build has the same options, so that `meson test` repeats a failure.
 export ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 SHOAL_BUILD_FUZZ=${SHOAL_BUILD_FUZZ:-$SHOAL_ROOT/build-fuzz}
@@ -38,7 +39,12 @@ meson_tests() {
 }
 
 # first_level_tests SUITE...: prints the tests of the release build in these suites, except for the slow ones.
-first_level_tests() { meson_tests "$SHOAL_BUILD_RELEASE" "$@" | grep -vxF -f "$SHOAL_ROOT/tests/unit/slow"; }
+first_level_tests() {
+    local slow=$SHOAL_ROOT/tests/unit/slow unknown
+    unknown=$(grep -v '^#' "$slow" | grep -vxF -f <(meson_tests "$SHOAL_BUILD_RELEASE" "${first_level_suites[@]}" integration)) &&
+        die "tests/unit/slow names tests that do not exist: $unknown"
+    meson_tests "$SHOAL_BUILD_RELEASE" "$@" | grep -vxF -f "$slow"
+}
 
 # meson_run BUILD_DIRECTORY LOG_NAME ARGUMENT...: runs `meson test`, as root if that is of use, and adds its results. It
 # uses two processes per CPU, because many tests mostly wait.
@@ -50,10 +56,12 @@ meson_run() {
     if ((EUID != 0)) && can_create_containers; then meson=(as_root "$(command -v meson)") repeat="sudo $repeat"; fi
     rm -f -- "$log".*
     results_running "meson test" "$output"
+    trap 'exit 130' INT # Meson handles Ctrl-C and exits normally, after which Bash would continue.
     "${meson[@]}" test -C "$build" "${options[@]}" "${@:3}" >"$output" || results_failed_here=1
+    trap - INT
     results_idle
-    python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$log.json" "$output" ||
-        { results_add failed 1 "meson test: nothing ran" && return 0; }
+    { [[ -s $log.json ]] && python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$log.json" "$output"; } ||
+        { cat -- "$output" && results_add failed 1 "meson test: nothing ran" && return 0; }
     while read -r result count name; do
         case $result in
         skipped) results_skip "$name" ;;

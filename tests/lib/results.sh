@@ -8,8 +8,8 @@
 # only the end of the output. A script that another script runs adds its results to the file that SHOAL_RESULTS names,
 # and only the outermost script prints the totals.
 #
-# The command that repeats a failure is the last line "repeat: COMMAND" of the test's output. Otherwise it is
-# $results_repeat, which is the command of the current script unless the caller sets it.
+# The command that repeats a failure is the last line "repeat: COMMAND" of the test's output, or the simulator's
+# "replay:". Otherwise it is $results_repeat, which is the command of the current script unless the caller sets it.
 
 RESULTS_EXCERPT_LINES=36 # For all failures together.
 RESULTS_PROGRESS_S=${SHOAL_PROGRESS_S:-20}
@@ -63,7 +63,7 @@ results_add() {
 # results_skip NAME: names a test that this host cannot run. With SHOAL_TEST_STRICT set, that is a failure.
 results_skip() {
     if [[ -n ${SHOAL_TEST_STRICT:-} ]]; then
-        results_add failed 1 "$1 (left out)"
+        results_add failed 1 "$1 (left out)" "SHOAL_TEST_STRICT=1 $results_repeat"
     else
         printf 'skipped 1 %s\n' "$1" >>"$SHOAL_RESULTS"
     fi
@@ -90,7 +90,7 @@ results_run() {
         printf '%sok%s %s (%s s)\n' "$tone_good" "$tone_off" "$name" "$(elapsed "$start_us")"
         grep '^figures: ' -- "$log" || true
     else
-        results_add failed 1 "$name" "$(sed -n 's/^repeat: //p' -- "$log" | tail -n 1)"
+        results_add failed 1 "$name" "$(results_repeat_of "$log" | tail -n 1)"
         results_excerpt "$name ($(elapsed "$start_us") s, exit $status)" "$log"
         # A single write keeps the report together when tests run in parallel.
         cat <<<"${tone_bad}not ok$tone_off $name ($(elapsed "$start_us") s, exit $status)
@@ -98,6 +98,9 @@ $(tail -n "${SHOAL_LOG_LINES:-60}" -- "$log" | sed 's/^/    /')"
     fi
     return 0
 }
+
+# results_repeat_of LOG: prints the commands with which LOG says that its failures can be repeated.
+results_repeat_of() { sed -nE "s|^replay: shoal-sim|replay: $SHOAL_SIM|; s/^ *(repeat|replay): //p" -- "$1"; }
 
 # results_excerpt TITLE LOG: keeps the lines around the first failure message, and the last lines, for results_end. The
 # agents' logs, which a cluster case appends, are left out.
