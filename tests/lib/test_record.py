@@ -20,7 +20,7 @@ PARTS = {  # The group, the budget in minutes, the lane and the command.
     "y-slow": ("rotating", 90, "1", SLOW),
     "y-slow-alone": ("rotating", 90, "alone", SLOW),
     "lane-1": ("rotating", 90, "1", "echo one | timeout 20 tee build-pipe"),
-    "lane-3": ("rotating", 90, "3", "timeout 20 cat build-pipe"),
+    "lane-2": ("rotating", 90, "2", "timeout 20 cat build-pipe"),
     "lane-alone": ("rotating", 90, "alone", "mkfifo build-pipe"),
     "seed": ("rotating", 90, "2", "echo record: $COMMIT_SEED"),
     "turn-a": ("rotating", 10, "alone", "true"),
@@ -126,9 +126,9 @@ class Record(unittest.TestCase):
 
     def test_progress_names_the_running_part(self):
         os.mkfifo(self.root / "build-pipe")
-        with subprocess.Popen([self.root / "tests/release/run", "lane-3"], env=self.environment | {"SHOAL_PROGRESS_S": "0"},
+        with subprocess.Popen([self.root / "tests/release/run", "lane-2"], env=self.environment | {"SHOAL_PROGRESS_S": "0"},
                               stdout=subprocess.PIPE, text=True) as run:
-            self.assertTrue(any(line.startswith("... ") and "; lane-3" in line for line in run.stdout))
+            self.assertTrue(any(line.startswith("... ") and "; lane-2" in line for line in run.stdout))
             (self.root / "build-pipe").write_text("done\n")
             self.assertIn("1 passed, 0 failed\n", run.stdout.readlines())
 
