@@ -101,11 +101,11 @@ struct store_assignment_brief {
     bool ended_by_failure;
     bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
     uint32_t rank;
-    uint32_t node_deaths;
+    uint32_t node_deaths, node_incarnation;
     uint32_t attempt, ended_attempt;
     uint64_t object_generation, template_hash;
     uint64_t admission, mutation;
-    wall_ms_t created_wall_ms, ready_wall_ms;
+    wall_ms_t created_wall_ms, ready_wall_ms, running_wall_ms;
 };
 /* Returns what STORE_ASSIGNMENTS_FOREACH would give in place of `brief`. The store must not have
  * changed. The result may be in `space`, and is valid until the next read. */
