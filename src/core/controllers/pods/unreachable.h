@@ -8,11 +8,10 @@
 #define SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
 
 #include "controllers/control.h"
+#include "src/core/controllers/state/silence.h"
 
 struct reconcile_context;
 struct control_workload;
-
-#define TOLERATION_FOREVER UINT32_MAX
 
 /* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
  * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates

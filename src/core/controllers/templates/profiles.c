@@ -116,35 +116,15 @@ bool spec_has_required_rule(const struct model_workload *spec)
 
 /* ---- Tolerations of an unreachable node */
 
-/* Kubernetes' default tolerationSeconds for both taints. */
-#define ONCE_TOLERATION_S 300
-
-/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
-static const struct kube_toleration *find_toleration(const struct model_workload *spec,
-                                                     const char *taint)
-{
-    KUBE_FOREACH (toleration, spec->tolerations)
-        if (model_toleration_matches(toleration, taint, "", KUBE_TAINT_EFFECT_NO_EXECUTE))
-            return toleration;
-    return NULL;
-}
-
 uint32_t spec_toleration_s(const struct control_workload *workload,
                            const struct model_workload *spec)
 {
-    const struct kube_toleration *toleration =
-        find_toleration(spec, "node.kubernetes.io/unreachable");
-    if (toleration == NULL)
-        toleration = find_toleration(spec, "node.kubernetes.io/not-ready");
+    const uint32_t toleration_s = silence_toleration_s(spec);
     if (workload->controller->per_node) /* No other node could replace the pod. */
         return 0;
-    if (toleration == NULL)
-        return workload->once.applies ? ONCE_TOLERATION_S : 0;
-    const int64_t seconds = toleration->has_toleration_seconds ? toleration->toleration_seconds
-                                                               : MODEL_TOLERATE_FOREVER;
-    if (seconds <= 0)
-        return 0;
-    return seconds < TOLERATION_FOREVER ? (uint32_t)seconds : TOLERATION_FOREVER;
+    if (toleration_s == TOLERATION_UNSET)
+        return workload->once.applies ? SILENCE_LONG_MS / 1000 : 0;
+    return toleration_s;
 }
 
 uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,

@@ -77,6 +77,8 @@ struct control_view {
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool may_lose;    /* This node's version of an object may be about to lose to the majority's. */
     bool is_minority; /* Fewer than half of the members are reachable. */
+    /* When `is_minority` last changed, or else when the agent started. */
+    boot_ms_t side_since_boot_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     size_t voters_count;
     /* Changes whenever the voters are reset. 0 if they never were, or this node has no vote. */

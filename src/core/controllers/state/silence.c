@@ -1,0 +1,66 @@
+#include "src/core/controllers/state/silence.h"
+
+#include "base/assert.h"
+#include "base/minmax.h"
+
+/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
+static const struct kube_toleration *find_toleration(const struct model_workload *spec,
+                                                     const char *taint)
+{
+    KUBE_FOREACH (toleration, spec->tolerations)
+        if (model_toleration_matches(toleration, taint, "", KUBE_TAINT_EFFECT_NO_EXECUTE))
+            return toleration;
+    return NULL;
+}
+
+uint32_t silence_toleration_s(const struct model_workload *spec)
+{
+    const struct kube_toleration *toleration =
+        find_toleration(spec, "node.kubernetes.io/unreachable");
+    if (toleration == NULL)
+        toleration = find_toleration(spec, "node.kubernetes.io/not-ready");
+    if (toleration == NULL)
+        return TOLERATION_UNSET;
+    if (!toleration->has_toleration_seconds || toleration->toleration_seconds >= TOLERATION_UNSET)
+        return TOLERATION_FOREVER;
+    return toleration->toleration_seconds > 0 ? (uint32_t)toleration->toleration_seconds : 0;
+}
+
+uint64_t silence_wait_ms(struct silence_cost cost)
+{
+    if (cost.toleration_s == TOLERATION_FOREVER)
+        return UINT64_MAX;
+    if (cost.toleration_s != TOLERATION_UNSET)
+        return (uint64_t)cost.toleration_s * 1000;
+    switch (cost.action) {
+    case SILENCE_START_SPARE:
+        return 0;
+    case SILENCE_PREEMPT:
+    case SILENCE_FAIL_OVER:
+        return SILENCE_SHORT_MS;
+    case SILENCE_RESTART: /* Waiting then costs at most as much as the work that it may save. */
+        return min_u64(max_u64(cost.age_ms, SILENCE_SHORT_MS), SILENCE_LONG_MS);
+    case SILENCE_FAIL:
+        return SILENCE_LONG_MS;
+    }
+    UNREACHABLE();
+}
+
+boot_ms_t silence_deadline(const struct control_view *view, const struct control_node *node,
+                           struct silence_cost cost)
+{
+    const uint64_t wait_ms = silence_wait_ms(cost);
+    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
+        return 0;
+    if (wait_ms == UINT64_MAX)
+        return BOOT_MS_NEVER;
+    /* The last survivor must serve, but a node that has lost most peers is more likely cut off. */
+    if (cost.action == SILENCE_START_SPARE) {
+        const bool hesitates = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
+        return node->since_boot_ms + (hesitates ? SILENCE_SHORT_MS : wait_ms);
+    }
+    if (view->is_minority)
+        return BOOT_MS_NEVER;
+    /* Silence proves nothing about the time in which this node could not have heard the other. */
+    return max_u64(node->since_boot_ms, view->side_since_boot_ms) + wait_ms;
+}
