@@ -1,4 +1,4 @@
-/* Rebalances pods onto nodes that join or return. A node whose load is above the mean hands over
+/* Rebalances pods onto nodes that join or restart. A node whose load is above the mean hands over
  * one pod at a time: it sets `moves` on the assignment and offers the slot to the new node, which
  * accepts only while its own load stays below the mean. This limits the number of moves without a
  * central count, and no pod moves twice. The new pod starts first.
@@ -32,17 +32,6 @@
 
 /* ---- New nodes */
 
-/* Searches `states`, which are sorted by ID, from `*at` on. Leaves `*at` where the search for a
- * higher ID can resume. */
-static bool is_among(const struct member_state *states, size_t count, size_t *at,
-                     const struct member_state *wanted)
-{
-    while (*at < count && states[*at].node < wanted->node)
-        ++*at;
-    return *at < count && states[*at].node == wanted->node &&
-           states[*at].generation == wanted->generation && states[*at].cordoned == wanted->cordoned;
-}
-
 static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
 {
     struct balance *balance = &ctx->control->balance;
@@ -50,26 +39,40 @@ static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
         (struct newcomer){.node = node, .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS};
 }
 
-/* Finds the nodes that may need pods: those that joined since startup, were uncordoned, returned or
- * restarted. Members are sorted by ID. */
+/* Finds the nodes that may need pods: those that joined since startup, were uncordoned or
+ * restarted. A node that was only silent still has its pods, so it stays known. Both lists are
+ * sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;
     const struct control_view *view = ctx->view;
-    struct member_state *states = mem_alloc(view->members_count + 1, sizeof(*states));
-    for (size_t i = 0, at = 0; i < view->members_count; i++) {
-        const struct wire_member *record = view->members[i].record;
-        states[i] =
-            (struct member_state){view->members[i].node, record->generation, record->unschedulable};
-        if (balance->has_begun && !is_among(balance->known, balance->known_count, &at, &states[i]))
-            note_newcomer(ctx, states[i].node);
+    const struct member_state *known = balance->known;
+    struct member_state *states =
+        mem_alloc(view->members_count + balance->known_count + 1, sizeof(*states));
+    size_t count = 0;
+    for (size_t i = 0, at = 0; i < view->members_count || at < balance->known_count;) {
+        const bool has_known = at < balance->known_count;
+        if (i == view->members_count || (has_known && known[at].node < view->members[i].node)) {
+            if (node_find(view, known[at].node).presence == CONTROL_NODE_UNREACHABLE)
+                states[count++] = known[at];
+            else
+                note_newcomer(ctx, known[at].node);
+            at++;
+            continue;
+        }
+        const struct control_member *member = &view->members[i++];
+        const struct member_state state = {member->node, member->record->generation,
+                                           member->record->unschedulable};
+        const struct member_state *old =
+            has_known && known[at].node == state.node ? &known[at++] : NULL;
+        if (old != NULL ? old->generation != state.generation || old->cordoned != state.cordoned
+                        : balance->has_begun)
+            note_newcomer(ctx, state.node);
+        states[count++] = state;
     }
-    for (size_t i = 0, at = 0; i < balance->known_count; i++)
-        if (!is_among(states, view->members_count, &at, &balance->known[i]))
-            note_newcomer(ctx, balance->known[i].node);
     mem_free(balance->known);
     balance->known = states;
-    balance->known_count = view->members_count;
+    balance->known_count = count;
     balance->members_changed = false;
 }
 

@@ -48,10 +48,26 @@ static uint64_t find_target(const struct reconcile_context *ctx, struct control_
     return target;
 }
 
+/* If a spare has caused the crowding, then the spare moves. */
+static struct control_pod *youngest_pod(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload)
+{
+    struct control_pod *youngest = workload_pods_first(workload);
+    wall_ms_t latest_wall_ms = 0;
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+        if (assignment != NULL && assignment->created_wall_ms > latest_wall_ms) {
+            latest_wall_ms = assignment->created_wall_ms;
+            youngest = pod;
+        }
+    }
+    return youngest;
+}
+
 static bool offer_one(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     candidates_auto_t candidates = {.found = false};
-    struct control_pod *pod = workload_pods_first(workload);
+    struct control_pod *pod = youngest_pod(ctx, workload);
     uint64_t target = find_target(ctx, workload, &candidates, pod->ordinal);
     if (target != 0)
         balance_offer(ctx, pod, target);
