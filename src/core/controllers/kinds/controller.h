@@ -44,7 +44,7 @@ struct pod_info {
     uint64_t template_hash;
     uint64_t object_generation;
     wall_ms_t created_wall_ms;
-    wall_ms_t ready_wall_ms;
+    wall_ms_t ready_wall_ms, running_wall_ms;
     uint32_t rank;
     uint32_t attempt;            /* The attempt of its gang that the pod has joined, or 0. */
     const struct pod_info *next; /* Only in `slot_assignments.pods`. */

@@ -47,7 +47,8 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
                                  other->state != WIRE_ASSIGNMENT_STATE_INTENT && !other->awaited;
         /* `mirrors_reconcile` decides between two started pods with one UID. */
         const bool takes_over = (other->ready || pod_info_is_finished(other) || are_unready) &&
-                                memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0;
+                                memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0 &&
+                                pod_info_is_confirmed(check->ctx->view, other);
         if ((!is_started || takes_over) &&
             !unreachable_was_deleted(check->ctx->view->store, check->workload, check->ordinal,
                                      other->pod_uid))
@@ -167,8 +168,10 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
     if (own->template_hash == workload->template_hash)
         return workload_has_reached(
             ctx, workload, pod->unwanted_boot_ms + stretched_ms(ctx->view, EXCESS_DELAY_MS));
-    if (pod->state == POD_ASSIGNED || (check->slot->serves && check->slot->kept != own))
+    if (pod->state == POD_ASSIGNED)
         return true;
+    if (check->slot->serves && check->slot->kept != own)
+        return pod_info_is_confirmed(ctx->view, check->slot->kept);
     if (awaits_data(check, own, pod))
         return false;
     /* The slot goes down, so its replacement must be able to start. */
@@ -214,13 +217,30 @@ static void stop_if_surplus(const struct surplus_check *check, const struct pod_
     }
 }
 
+/* A pod may have died while its node was silent, so no rival stops for it until the node publishes
+ * it again. Only a pod that has a rival needs this, and most returns therefore cost no traffic. */
+static void confirm_to_rivals(const struct surplus_check *check, const struct pod_info *own)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    if (check->slot->running < 2 || member_of(ctx->view, own->node) == NULL ||
+        pod_info_is_confirmed(ctx->view, own))
+        return;
+    const struct control_pod *pod = pod_find(ctx->control, own->pod_uid);
+    if (pod == NULL || pod->state != POD_STARTED || lease_spare_ms(ctx, pod) == 0)
+        return;
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
 void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct slot_assignments *slots, const struct slot_action *actions)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct surplus_check check = {ctx, workload, &slots[i], &actions[i], i};
         for (const struct pod_info *pod = slots[i].pods; pod != NULL; pod = pod->next)
-            if (pod->node == ctx->control->config.node)
+            if (pod->node == ctx->control->config.node) {
                 stop_if_surplus(&check, pod);
+                confirm_to_rivals(&check, pod);
+            }
     }
 }

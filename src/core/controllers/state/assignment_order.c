@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 
 struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
@@ -17,6 +18,7 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
         .object_generation = assignment->object_generation,
         .created_wall_ms = assignment->created_wall_ms,
         .ready_wall_ms = assignment->ready_wall_ms,
+        .running_wall_ms = assignment->running_wall_ms,
         .rank = assignment->rank,
         .attempt = assignment->attempt,
     };
@@ -57,6 +59,21 @@ bool pod_info_is_finished(const struct pod_info *pod_info)
 {
     return pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
            pod_info->state == WIRE_ASSIGNMENT_STATE_FAILED;
+}
+
+/* A node raises its incarnation to refute its death, and its generation when it restarts. */
+bool pod_info_is_confirmed(const struct control_view *view, const struct pod_info *pod_info)
+{
+    const struct control_member *member = member_of(view, pod_info->node);
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod_info->node, pod_info->pod_uid);
+    if (pod_info_is_finished(pod_info))
+        return true;
+    if (member == NULL || assignment == NULL)
+        return false;
+    return assignment->node_generation != member->record->generation
+               ? assignment->node_generation > member->record->generation
+               : assignment->node_incarnation >= member->record->incarnation;
 }
 
 bool pod_has_completed(const struct control_workload *workload, const struct pod_info *pod_info)
@@ -103,6 +120,9 @@ bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint
         return a_started;
     if (pod_info_is_finished(a) != pod_info_is_finished(b))
         return pod_info_is_finished(b);
+    if (a->running_wall_ms != b->running_wall_ms)
+        return b->running_wall_ms == 0 ||
+               (a->running_wall_ms != 0 && a->running_wall_ms < b->running_wall_ms);
     if (a->created_wall_ms != b->created_wall_ms)
         return a->created_wall_ms < b->created_wall_ms;
     if (a->rank != b->rank)

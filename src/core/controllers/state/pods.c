@@ -3,8 +3,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/state_table.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -161,6 +163,13 @@ const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx
 uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
                      const uint64_t *notify_first, size_t notify_first_count)
 {
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    assignment->node_incarnation = self != NULL ? self->record->incarnation : 0;
+    assignment->running_wall_ms = 0;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)
+            assignment->running_wall_ms =
+                max_u64(assignment->running_wall_ms, assignment->containers[i].started_wall_ms);
     return ctx->output->publish_assignment(ctx->output->context, assignment, notify_first,
                                            notify_first_count);
 }
