@@ -349,6 +349,9 @@ static void decide(const struct object_view *view, const struct object_writer *w
     decision.limit = history->limit;
     if (is_model(view, target) && scaling.replicas_min == 0)
         decide_for_model(view, target, &readiness, &decision);
+    /* The pods and the requests may be on the other side, and would be stopped on its return. */
+    if (view->cluster->is_minority && decision.replicas < current)
+        decision.replicas = current;
     if (decision.reason[0] == '\0')
         decision.reason = reason_of(decision.limit != NULL ? proposal : decision.replicas, current);
     if (decision.replicas == 0)

@@ -280,8 +280,10 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         run_outcomes_read(view, &scheduled.outcomes);
         find_runs(&scheduled, writer);
         uint64_t minute = spec->suspend ? 0 : due_minute(view, &scheduled, &schedule, spec);
-        bool waits =
-            minute > 0 && view->lacks_majority && kind->is_leased && schedule_needs_majority(spec);
+        /* Every side of a partition would otherwise start the run. */
+        const bool waits =
+            minute > 0 && (view->cluster->is_minority || (view->lacks_majority && kind->is_leased &&
+                                                          schedule_needs_majority(spec)));
         if (minute > 0 && !waits)
             start(&scheduled, writer, view->object, minute);
         run_outcomes_write(&scheduled.outcomes, writer, &schedule, spec);
