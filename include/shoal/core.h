@@ -587,7 +587,7 @@ struct core_stats {
     uint64_t records_bytes; /* Encoded size of all replicated state. */
     uint64_t workload_reconciles;
     uint64_t writes_unpersisted, replies_queued; /* Writes and replies that wait for the disk. */
-    bool holding;                                /* The isolation guard is active. */
+    bool holding;                                /* Fewer than half of the nodes are live. */
     uint64_t digest_root;                        /* Equal on nodes with the same state. */
 };
 void core_stats(const struct core *core, struct core_stats *ret_stats);

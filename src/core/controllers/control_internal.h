@@ -74,7 +74,6 @@ struct control {
     bool is_reserved; /* The node's status has `reserved_for`. */
     uint8_t reserved_for[16];
     struct balance balance;
-    bool may_await; /* Some workload's pods wait, or used to wait, for unreachable nodes. */
     int32_t lowest_priority; /* Of all pods that this agent has seen; at most 0. */
     bool has_models;         /* This agent has seen one; see `struct yielding`. */
     struct place_queue *queue;

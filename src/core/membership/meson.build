@@ -3,7 +3,6 @@ membership_lib = static_library('membership', combine ? units : files(
     'accusation.c',
     'contact.c',
     'inquiry.c',
-    'isolation_guard.c',
     'output.c',
     'probe.c',
     'protocol_time.c',

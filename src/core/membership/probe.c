@@ -138,8 +138,8 @@ static uint32_t next_target(struct member_table *table)
 }
 
 /* After one failure, pings silent members to detect a wider outage, such as of a rack. This lets
- * the isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
- * detect all deaths in seconds. */
+ * a minority recognize itself before the first eviction (proto/gossip.md 7.2), and lets a sole
+ * survivor detect all deaths in seconds. */
 void probe_silent_members(struct member_table *table, struct member_output *output)
 {
     bool all = table->roster.live.count <= SCAN_ALL_MAX;

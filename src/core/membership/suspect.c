@@ -205,9 +205,7 @@ static protocol_ms_t restart_ends_ms(const struct member_table *table, const str
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
-    protocol_ms_t blocked_until_ms = guard_blocks_until(table);
-    if (blocked_until_ms <= table->now_ms)
-        blocked_until_ms = restart_ends_ms(table, entry);
+    const protocol_ms_t blocked_until_ms = restart_ends_ms(table, entry);
     if (blocked_until_ms > table->now_ms) {
         inquiry_due(table, inquiry, blocked_until_ms);
         return;

@@ -149,8 +149,6 @@ protocol_ms_t clock_due(const struct member_table *table)
     const struct inquiry *first = RB_MIN(member_inquiries, inquiries);
     if (first != NULL)
         due_ms = clock_earlier(due_ms, first->due_ms);
-    if (table->guard.hold_until_ms != 0)
-        due_ms = clock_earlier(due_ms, table->guard.hold_until_ms);
     due_ms = clock_earlier(due_ms, table->round_due_ms);
     due_ms = clock_earlier(due_ms, heal_deadline(table));
     due_ms = clock_earlier(due_ms, table->seed_due_ms);
@@ -180,7 +178,6 @@ void member_timer(struct member_table *table, struct instant now, struct member_
     self_run(table, output);
     if (table->left)
         return;
-    guard_run(table, output);
     if (table->unknown_node_due_ms <= table->now_ms)
         unknown_node_run(table, output);
     if (table->relay_due_ms <= table->now_ms)

@@ -17,7 +17,6 @@ typedef uint64_t protocol_ms_t;
 #define INDIRECT_MAX      3 /* Relays per indirect probe (k in SWIM 4.1). */
 #define RELAYS_MAX        64
 #define UNKNOWN_NODES_MAX 64
-#define GUARD_BUCKETS     30
 
 /* An inquiry is a liveness check in progress. Each member has at most one. */
 enum inquiry_kind {
@@ -109,13 +108,6 @@ struct watch {
     protocol_ms_t since_ms, again_ms, pause_ms;
 };
 
-struct guard {
-    /* Member deaths per time interval. `bucket_number` identifies the newest interval. */
-    uint32_t lost[GUARD_BUCKETS];
-    uint64_t bucket_number;
-    protocol_ms_t hold_until_ms; /* Healing is paused until this time; 0 if it is not paused. */
-};
-
 struct member_table {
     struct member_timing timing;
     struct signer signer;
@@ -176,7 +168,6 @@ struct member_table {
     bool duplicate_signed; /* A validly signed record showed this node at another address. */
 
     struct watch watch;
-    struct guard guard;
     struct member_stats stats;
     struct buf scratch;
 };
@@ -328,13 +319,6 @@ void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
 /* ---- watch.c */
 /* Ensures that the next member in the ring is watched. */
 void watch_run(struct member_table *table, struct member_output *output);
-
-/* ---- isolation_guard.c */
-void guard_death(struct member_table *table, struct member_output *output);
-void guard_return(struct member_table *table, protocol_ms_t died_ms);
-void guard_run(struct member_table *table, struct member_output *output);
-/* Returns when to retry an eviction, or 0 if it is allowed now. */
-protocol_ms_t guard_blocks_until(const struct member_table *table);
 
 /* ---- send.c */
 const struct wire_member *self_value(struct member_table *table);

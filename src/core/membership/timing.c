@@ -21,8 +21,6 @@ struct member_timing member_timing_lan(void)
         .heal_interval_ms = 5 * SECONDS_MS,
         .push_pull_min_ms = 1 * SECONDS_MS,
         .push_pull_max_ms = 30 * SECONDS_MS,
-        .guard_window_ms = 30 * SECONDS_MS,
-        .guard_hold_ms = 10 * SECONDS_MS,
         .dead_memory_ms = DAY_MS,
     };
 }
@@ -41,8 +39,6 @@ struct member_timing member_timing_wan(void)
     timing.unknown_max_ms = 120 * SECONDS_MS;
     timing.seed_retry_ms = 2 * SECONDS_MS;
     timing.push_pull_min_ms = 4 * SECONDS_MS;
-    timing.guard_window_ms = 60 * SECONDS_MS;
-    timing.guard_hold_ms = 30 * SECONDS_MS;
     return timing;
 }
 

@@ -73,8 +73,6 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
         entry->flaps = (uint8_t)(flaps + 1);
         entry_peer(entry)->flapped_ms = table->now_ms;
     }
-    if (status_old == MEMBER_DEAD)
-        guard_return(table, entry->settled_ms);
     entry->evictable = false;
     entry->renewed = entry->restarted = false;
     entry->first_met = true;
@@ -145,10 +143,8 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
         inquiry->refused ? table->timing.refused_hold_ms : table->timing.evict_hold_ms;
     protocol_ms_t due_ms = inquiry->evidence_ms + hold_ms;
     inquiry_due(table, inquiry, due_ms > table->now_ms ? due_ms : table->now_ms);
-    if (status_old == MEMBER_SUSPECT) {
-        guard_death(table, output);
+    if (status_old == MEMBER_SUSPECT)
         spread_death(table, slot, output);
-    }
 }
 
 void change_left(struct member_table *table, uint32_t slot, enum member_change change,

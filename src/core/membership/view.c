@@ -155,11 +155,6 @@ uint64_t member_gaps(const struct member_table *table)
     return table->stats.gaps;
 }
 
-bool member_is_healing_paused(const struct member_table *table)
-{
-    return table->guard.hold_until_ms > table->now_ms;
-}
-
 /* ---- Random selection */
 
 /* With up to this many peers, random picks use a shuffle. Larger clusters use rejection

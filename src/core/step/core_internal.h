@@ -21,6 +21,7 @@
 #include "src/core/step/keys/state.h"
 #include "src/core/step/members/capacity.h"
 #include "src/core/step/members/outbox.h"
+#include "src/core/step/members/side.h"
 #include "src/core/step/records/state.h"
 #include "src/core/step/registers/sole_voter.h"
 #include "src/core/step/replication/state.h"
@@ -111,6 +112,7 @@ struct core {
     size_t candidates_count, candidates_capacity;
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
+    struct side side;
     struct sole_voter sole_voter;
     bool repelled;        /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members known from before the restart that have not responded yet. */

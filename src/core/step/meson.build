@@ -38,6 +38,7 @@ step_lib = static_library('step', combine ? units : files(
     'members/outbox.c',
     'members/peers.c',
     'members/preference_list.c',
+    'members/side.c',
     'records/deletion_scope.c',
     'records/features.c',
     'records/finalizers.c',

@@ -492,6 +492,7 @@ static void settle(struct core *core, const struct event *event)
     if (core->resources_due)
         resources_publish(core);
     node_health_settle(core);
+    side_settle(core);
     bool may_heal = swim_may_heal(core);
     if (may_heal != core->could_heal || core->members_changed)
         control_members_changed(core->control, core->now.boot_ms);

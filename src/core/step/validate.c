@@ -41,7 +41,7 @@ static void swim_stats(const struct core *core, struct core_stats *stats)
     stats->updates_hinted = gossip.hinted;
     stats->updates_superseded = gossip.superseded + batch_queue.superseded;
     stats->updates_dropped = gossip.dropped + batch_queue.dropped;
-    stats->holding = member_is_healing_paused(core->members);
+    stats->holding = core->side.state == SIDE_MINORITY;
 }
 
 static void copy_store_stats(const struct core *core, struct core_stats *stats)

@@ -107,8 +107,8 @@ struct record {
     bool complete : 1;
     bool tombstone : 1; /* Released or expired: hidden and not in the digest. */
     /* The assignment keeps its slot even if its node is stale (`store_await_assignment`). */
-    bool awaited : 1;
-    bool passive : 1; /* See store/pods.h. */
+    bool awaited : 1, given_up : 1; /* See `store_await_assignment`. */
+    bool passive : 1;               /* See store/pods.h. */
     /* Index of the workload's reference that `blob` is a delta against, or `REFERENCE_NONE` if
      * `blob` is not compressed. */
     uint8_t reference;

@@ -18,6 +18,7 @@
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 #include "store/pod_phase.h"
 
@@ -28,8 +29,6 @@
 #define BIND_RETRY_MS 2000
 /* A new mirror may arrive this much earlier than the record of its node. */
 #define UNKNOWN_NODE_MS 600000
-/* How long a pod with finalizers that nothing replaces waits for its node, as in Kubernetes. */
-#define UNREPLACED_MS 300000
 /* By then, the lease of a StatefulSet's pod on an unreachable node has expired. */
 #define FENCED_MS 15000
 
@@ -296,6 +295,7 @@ static bool has_better_rival(const struct reconcile_context *ctx, const struct c
             rival = other;
     }
     return own != NULL && rival != NULL && pod_info_is_better(rival, own, own->template_hash) &&
+           (pod->state == POD_ASSIGNED || pod_info_is_confirmed(ctx->view, rival)) &&
            !is_separate(store, rival) && !is_separate(store, own);
 }
 
@@ -379,8 +379,14 @@ static bool must_finalize(const struct reconcile_context *ctx, struct control_wo
     if (!has_finalizers)
         return !pods[0].present && blocks_replacement(view, owner, mirror) &&
                view->now.boot_ms >= node.since_boot_ms + FENCED_MS;
+    /* A spare is no reason yet, because the deletion would stop the pod if its node returned. */
+    const struct wire_slot slot = workload_slot(owner, (uint32_t)mirror->slot);
+    STORE_BRIEFS_FOREACH (pod, view->store, .slot = &slot, .is_stale = true)
+        if (owner->on_silence == SILENCE_START_SPARE && pod->node == mirror->node &&
+            view->now.boot_ms < wait_end_of_pod(view, owner, pod, SILENCE_RESTART))
+            return false;
     return pods[0].present || blocks_replacement(view, owner, mirror) ||
-           view->now.boot_ms >= node.since_boot_ms + UNREPLACED_MS;
+           view->now.boot_ms >= node.since_boot_ms + SILENCE_LONG_MS;
 }
 
 static void reconcile_standalone(const struct reconcile_context *ctx,

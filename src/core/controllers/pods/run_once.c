@@ -17,8 +17,6 @@
 #define DISK_POLL_MS 5
 /* How long to wait for the final writes of a node that has left. */
 #define LEFT_MS 5000
-/* After a partition, peers return one by one. All of them are contacted within this time. */
-#define RETURN_MS 10000
 /* How long each node leaves a verdict to the one before it. */
 #define VERDICT_TURN_MS 30000
 /* A Pod is not failed once its node has been absent longer than this. After a day, a partitioned
@@ -253,15 +251,6 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
                                          : "the node did not return in time");
 }
 
-/* Returns true if a peer has only just returned, so that others may be about to follow. */
-static bool peers_are_returning(const struct control_view *view)
-{
-    for (size_t i = 0; i < view->members_count; i++)
-        if (view->now.boot_ms < node_find(view, view->members[i].node).since_boot_ms + RETURN_MS)
-            return true;
-    return false;
-}
-
 /* Fails the slot if the node that holds its permit is gone. The coordinator records this, if it can
  * reach at least half of the nodes. Its successors follow in turn, because it may have joined too
  * late to know the holder. */
@@ -280,19 +269,20 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
     if (object == NULL || (workload->spec->run.suspended && !permit->is_used) ||
         (!is_removed && node.presence != CONTROL_NODE_UNREACHABLE))
         return;
-    boot_ms_t end_boot_ms = is_removed ? node.since_boot_ms + LEFT_MS
-                                       : unreachable_deadline(workload->toleration_s, &node);
+    const struct silence_cost cost = {.action = SILENCE_FAIL,
+                                      .toleration_s = workload->toleration_s};
+    boot_ms_t end_boot_ms =
+        is_removed ? node.since_boot_ms + LEFT_MS : silence_deadline(view, &node, cost);
     if (view->now.boot_ms < end_boot_ms) {
         workload_schedule(ctx->control, workload, end_boot_ms);
         return;
     }
-    if (view->now.boot_ms > end_boot_ms + ABSENCE_MS_MAX)
+    if (view->now.boot_ms - node.since_boot_ms >
+        ABSENCE_MS_MAX + (is_removed ? 0 : silence_wait_ms(cost)))
         return;
     requeue_after(ctx, workload, RETRY_MS);
     if (!view->may_heal || view->is_minority ||
         view->now.boot_ms < end_boot_ms + (boot_ms_t)object_rank(ctx, object) * VERDICT_TURN_MS)
-        return;
-    if (!is_removed && peers_are_returning(view))
         return;
     json_t *status = once_status_recorded(view, workload->uid);
     if (status == NULL)

@@ -3,19 +3,16 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/kinds/gang.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/permits.h"
-
-/* ---- Toleration time */
-
-bool control_may_await(const struct control *control)
-{
-    return control->may_await;
-}
+#include "src/core/controllers/workload/attempts.h"
+#include "src/core/controllers/workload/waits.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* ---- Pods that were deleted while their node was unreachable */
 
@@ -55,115 +52,128 @@ static void stop_deleted(const struct reconcile_context *ctx,
     }
 }
 
-/* ---- Pods that still tolerate their unreachable node */
+/* ---- Pods that wait for their node */
 
-struct unreachable_pod {
-    struct pod_info pod_info;
-    uint32_t ordinal;
-    uint64_t mutation;
-};
+static bool is_replaced(const struct store *store, const struct wire_slot slot)
+{
+    STORE_BRIEFS_FOREACH (other, store, .slot = &slot)
+        if (!other->awaited && other->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+            other->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            other->state != WIRE_ASSIGNMENT_STATE_FAILED)
+            return true;
+    return false;
+}
+
+/* Returns true if the pod's Job has finished, or the attempt of its gang is over. */
+static bool is_run_over(const struct control_view *view, const struct control_workload *workload,
+                        const struct store_assignment_brief *pod)
+{
+    if (workload->run == NULL || workload->once.applies)
+        return false;
+    const struct gang_attempts *gang = &workload->run->progress.gang;
+    return run_is_finished(workload) ||
+           (workload->is_gang &&
+            pod->attempt <= gang->begun - gang_is_running(gang, view->now.boot_ms));
+}
+
+static bool has_volume_moved(const struct control_view *view, const struct model_workload *spec,
+                             const struct store_assignment_brief *pod)
+{
+    struct volume_constraints place;
+    volume_constraints(view, spec, pod->ordinal, &place);
+    return place.node != 0 && place.node != pod->node;
+}
 
 /* Returns true if the pod would keep running if its node were reachable. */
-static bool is_wanted(const struct reconcile_context *ctx, const struct control_workload *workload,
-                      const struct unreachable_pod *unreachable_pod)
+static bool is_wanted(const struct control_view *view, const struct control_workload *workload,
+                      const struct store_assignment_brief *pod)
 {
     const struct controller *controller = workload->controller;
     const struct model_workload *spec = workload->spec;
-    struct wire_slot slot = workload_slot(workload, unreachable_pod->ordinal);
-    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot)
-        if (!assignment->awaited && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
-            assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
-            return false; /* It has been replaced. */
-    if (unreachable_pod->pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        unreachable_was_deleted(ctx->view->store, workload, unreachable_pod->ordinal,
-                                unreachable_pod->pod_info.pod_uid))
+    if (workload->deleted || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        is_replaced(view->store, workload_slot(workload, pod->ordinal)) ||
+        is_run_over(view, workload, pod) ||
+        unreachable_was_deleted(view->store, workload, pod->ordinal, pod->pod_uid))
         return false;
     if (spec == NULL) /* Assume that the pod is wanted until the spec is decoded. */
         return true;
-    bool is_rolled = unreachable_pod->pod_info.template_hash != workload->template_hash &&
-                     !controller->has_stable_names && !spec->strategy.recreate && !spec->paused;
-    return !is_rolled && workload_has_slot(workload, unreachable_pod->ordinal) &&
-           controller_wants(controller, spec, unreachable_pod->ordinal);
+    const bool is_rolled = pod->template_hash != workload->template_hash &&
+                           !controller->has_stable_names && !spec->strategy.recreate &&
+                           !spec->paused;
+    return !is_rolled && workload_has_slot(workload, pod->ordinal) &&
+           controller_wants(controller, spec, pod->ordinal) &&
+           (workload->once.applies || !has_volume_moved(view, spec, pod));
 }
 
 static bool is_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
-                       const struct unreachable_pod *unreachable_pod)
+                       const struct store_assignment_brief *pod)
 {
-    const struct control_node node = node_find(ctx->view, unreachable_pod->pod_info.node);
-    const uint32_t toleration_s = pod_toleration_s(
-        workload, unreachable_pod->pod_info.template_hash, unreachable_pod->mutation);
-    boot_ms_t end_boot_ms = unreachable_deadline(toleration_s, &node);
-    if (workload->deleted || toleration_s == 0 || end_boot_ms == 0 ||
-        !is_wanted(ctx, workload, unreachable_pod))
+    const boot_ms_t end_boot_ms = wait_end_of_pod(ctx->view, workload, pod, workload->on_silence);
+    if (end_boot_ms == 0 || !is_wanted(ctx->view, workload, pod))
         return false;
-    if (workload->once.applies)
-        return (workload->controller->standalone ||
-                !pod_info_is_finished(&unreachable_pod->pod_info)) &&
-               once_awaits(ctx->view, workload, unreachable_pod->ordinal,
-                           unreachable_pod->pod_info.node);
-    if (end_boot_ms <= ctx->view->now.boot_ms)
-        return false;
-    workload_schedule(ctx->control, workload, end_boot_ms);
-    return true;
+    if (!workload->once.applies)
+        return pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
+               !workload_has_reached(ctx, workload, end_boot_ms);
+    /* A replicated verdict ends this wait, so that all nodes agree that the pod has failed. */
+    return workload->toleration_s != 0 &&
+           (workload->controller->standalone || pod->state != WIRE_ASSIGNMENT_STATE_FAILED) &&
+           once_awaits(ctx->view, workload, pod->ordinal, pod->node);
 }
 
-static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload)
+/* A wait that has ended begins again only if its node returns, and then becomes `lost_node`. */
+static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
+                           uint64_t lost_node)
 {
-    MEM_AUTO struct unreachable_pod *pods = NULL;
-    size_t count = 0, capacity = 0;
-    for (int is_stale = 0; is_stale < (profiles_may_await(workload) ? 2 : 1); is_stale++)
-        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
-                              .is_stale = is_stale)
-            if (is_stale || assignment->awaited) {
-                MEM_GROW(pods, count, capacity);
-                pods[count++] = (struct unreachable_pod){pod_info_of(assignment),
-                                                         assignment->ordinal, assignment->mutation};
-            }
-    for (size_t i = 0; i < count; i++) {
-        const struct pod_info *pod_info = &pods[i].pod_info;
-        bool awaited = is_awaited(ctx, workload, &pods[i]);
-        if (awaited != pod_info->awaited)
-            ctx->output->await_assignment(ctx->output->context, pod_info->node, pod_info->pod_uid,
-                                          awaited);
-    }
+    if (workload->controller->per_node) /* No other node could replace the pod. */
+        return;
+    workload->awaits_node = false;
+    for (int is_stale = 0; is_stale <= workload->spec_valid; is_stale++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = is_stale) {
+            const bool may_begin =
+                !pod->given_up || pod->node == lost_node || workload->once.applies;
+            if (is_stale ? !may_begin : !pod->awaited)
+                continue;
+            const bool awaited = is_awaited(ctx, workload, pod);
+            ctx->output->await_assignment(ctx->output->context, pod->node, pod->pod_uid, awaited);
+            workload->awaits_node |= awaited;
+        }
 }
 
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    if (!ctx->control->may_await)
-        return;
-    update_awaited(ctx, workload);
-    if (profiles_may_await(workload))
-        stop_deleted(ctx, workload);
+    if (workload->awaits_node || workload->on_silence != SILENCE_START_SPARE ||
+        profiles_have_toleration(workload))
+        update_awaited(ctx, workload, 0);
+    stop_deleted(ctx, workload);
 }
 
-struct tolerant {
+struct affected {
     struct control *control;
     struct control_workload **items;
     size_t count, capacity;
 };
 
-static void note_tolerant(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
+static void note_affected(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
 {
-    struct tolerant *tolerant = context;
-    struct control_workload *workload = workload_find(tolerant->control, workload_uid);
-    if (workload == NULL || !profiles_may_await(workload))
+    struct affected *affected = context;
+    struct control_workload *workload = workload_find(affected->control, workload_uid);
+    if (workload == NULL || workload->is_finished)
         return;
-    for (size_t i = 0; i < tolerant->count; i++)
-        if (tolerant->items[i] == workload)
+    for (size_t i = 0; i < affected->count; i++)
+        if (affected->items[i] == workload)
             return;
-    MEM_GROW(tolerant->items, tolerant->count, tolerant->capacity);
-    tolerant->items[tolerant->count++] = workload;
+    MEM_GROW(affected->items, affected->count, affected->capacity);
+    affected->items[affected->count++] = workload;
 }
 
 void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
                        const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    struct tolerant tolerant = {.control = control};
-    store_each_workload_of_node(view->store, node, note_tolerant, &tolerant);
-    for (size_t i = 0; i < tolerant.count; i++)
-        update_awaited(&ctx, tolerant.items[i]);
-    mem_free(tolerant.items);
+    struct affected affected = {.control = control};
+    store_each_workload_of_node(view->store, node, note_affected, &affected);
+    for (size_t i = 0; i < affected.count; i++)
+        update_awaited(&ctx, affected.items[i], node);
+    mem_free(affected.items);
 }

@@ -1,21 +1,18 @@
-/* Pods that wait for an unreachable node (docs/adr/0067).
+/* Pods that wait for an unreachable node (docs/adr/0306).
  *
- * The assignments of a dead node are normally stale, and their slots are filled within seconds. A
- * run-once Pod, or a pod that tolerates node.kubernetes.io/unreachable or not-ready, is awaited
- * instead: its assignment keeps the slot and is shown as not ready. Each node decides this
+ * The assignments of a dead node are stale. Until the node's silence permits a replacement, its pod
+ * is *awaited*: the assignment keeps the slot and is shown as not ready. Each node decides this
  * independently, by its own clock. */
 #ifndef SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
 #define SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
 
 #include "controllers/control.h"
-#include "src/core/controllers/state/silence.h"
 
 struct reconcile_context;
 struct control_workload;
 
 /* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
- * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
- * unreachable nodes. */
+ * this node was unreachable. O(assignments of the workload). */
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 /* Returns true if a user deleted the slot's pod while its node was unreachable. */
 bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,

@@ -19,6 +19,7 @@
 #include "src/core/controllers/status/revision_status.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* Stops local pods whose workload was deleted or scaled down. */
@@ -163,8 +164,10 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
         withdraw_daemon(ctx, view->spec, &actions[view->first]);
     if (workload->once.applies)
         once_restrict_actions(ctx, workload, view->slots, actions);
-    const bool waits = workload->hold != MODEL_HOLD_NONE || workload->has_ended ||
-                       workload_awaits_predecessor(ctx, workload);
+    const bool waits =
+        workload->hold != MODEL_HOLD_NONE || workload->has_ended ||
+        workload_awaits_predecessor(ctx, workload) ||
+        !workload_has_reached(ctx, workload, wait_end_of_unseen(ctx->view, workload));
     for (uint32_t i = 0; i < view->slots_count; i++) {
         /* The limits of a rollout apply to the slots that are kept, which are not known yet. */
         const bool holds = workload->scaling.waits && view->slots[i].count > 0;
@@ -190,7 +193,7 @@ static void note_healing(const struct reconcile_context *ctx, struct control_wor
 static bool is_settled(const struct control_workload *workload,
                        const struct slot_assignments *assignments)
 {
-    if (workload->controller->per_node || workload->scaling.needs_choice)
+    if (workload->controller->per_node || workload->scaling.needs_choice || workload->awaits_node)
         return false;
     if (workload->is_gang && run_is_finished(workload))
         return true; /* Its finished pods hold no slots. */
@@ -198,8 +201,8 @@ static bool is_settled(const struct control_workload *workload,
         bool vacant =
             assignments[i].given_up || (assignments[i].count == 0 &&
                                         !controller_wants(workload->controller, workload->spec, i));
-        if (!vacant && (assignments[i].count != 1 || !assignments[i].current ||
-                        assignments[i].best.awaited || assignments[i].best.moves))
+        if (!vacant &&
+            (assignments[i].count != 1 || !assignments[i].current || assignments[i].best.moves))
             return false;
     }
     return true;
@@ -240,6 +243,10 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     struct workload_view view;
     bool per_node = workload->controller->per_node;
     run_refresh(ctx->view, workload);
+    if (workload->is_gang && workload->awaits_node) { /* The attempt may have just ended. */
+        unreachable_reconcile(ctx, workload);
+        run_refresh(ctx->view, workload);
+    }
     if (workload->once.applies)
         once_reconcile(ctx, workload);
     workload_view_init(ctx->control, ctx->view, workload, workload->spec, &view);
@@ -317,13 +324,13 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     affinity_refresh(ctx, workload);
     retention_load_stable(ctx->view->store, workload);
     note_healing(ctx, workload);
-    unreachable_reconcile(ctx, workload);
     mirrors_reconcile(ctx, workload);
     bool has_slots = !workload->is_mirror && !workload->orphans;
     if (has_slots && workload->spec_valid) {
         workload_update_slot_count(ctx, workload);
         scale_down_choose(ctx, workload);
     }
+    unreachable_reconcile(ctx, workload);
     if (has_slots)
         stop_unwanted(ctx, workload);
     workload_end_drains(ctx, workload);

@@ -24,6 +24,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 #include "store/pods.h"
 
@@ -444,6 +445,8 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     if (!workload_has_reached(ctx, workload,
                               since_boot_ms +
                                   (yielding_is_requested(workload) ? 0 : PREEMPT_DELAY_MS)))
+        return false;
+    if (!workload_has_reached(ctx, workload, wait_end_of_preemption(ctx->view, workload, ordinal)))
         return false;
     if (!admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted))
         return false;

@@ -4,7 +4,6 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/state/members.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
@@ -94,13 +93,4 @@ bool coordinates(const struct reconcile_context *ctx, const uint8_t uid[static 1
 {
     const struct store_object *object = store_object_by_uid(ctx->view->store, uid);
     return object != NULL && object_coordinator(ctx->view, object) == ctx->control->config.node;
-}
-
-boot_ms_t unreachable_deadline(uint32_t toleration_s, const struct control_node *node)
-{
-    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
-        return 0;
-    return toleration_s == TOLERATION_FOREVER
-               ? BOOT_MS_NEVER
-               : node->since_boot_ms + (boot_ms_t)toleration_s * 1000;
 }

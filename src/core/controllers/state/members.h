@@ -13,8 +13,6 @@ void why_name_node(const struct control_view *view, uint64_t node, struct buf *t
 uint32_t node_labels_hash(const struct wire_member *member);
 /* Returns this node's position in the object's preference list, at most 10. O(members). */
 uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object);
-/* Returns when a pod stops waiting for the node; BOOT_MS_NEVER if it waits forever. */
-boot_ms_t unreachable_deadline(uint32_t toleration_s, const struct control_node *node);
 /* Returns the object's coordinator, the node that runs its controllers first. O(members). */
 uint64_t object_coordinator(const struct control_view *view, const struct store_object *object);
 /* Returns true if the object `uid` is stored, and this node is its coordinator. */

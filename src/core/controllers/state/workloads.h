@@ -4,6 +4,7 @@
 
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/pods/run_once.h"
+#include "src/core/controllers/state/silence.h"
 #include "src/core/controllers/templates/profiles.h"
 #include "src/core/controllers/workload/adopted.h"
 
@@ -196,9 +197,11 @@ struct control_workload {
     struct respread respread;
     struct yielding yielding;
     bool has_devices;
-    bool resumes;           /* It is a Job that counts no failure for a preempted pod. */
-    uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
-    struct once_state once; /* Only for run-once workloads. */
+    bool resumes;     /* It is a Job that counts no failure for a preempted pod. */
+    bool awaits_node; /* A pod keeps its slot on a silent node (pods/unreachable.h). */
+    enum silence_action on_silence : 8; /* What ends that wait. */
+    uint32_t toleration_s;              /* Of the current template. */
+    struct once_state once;             /* Only for run-once workloads. */
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
     bool is_gang;

@@ -6,11 +6,11 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
@@ -18,6 +18,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 
 #define REASONS_MAX 8
@@ -112,23 +113,52 @@ static json_t *count_reasons(const struct control *control, const struct control
     return counts;
 }
 
+static void describe_wait_end(const struct control_view *view, boot_ms_t end_boot_ms,
+                              struct buf *text)
+{
+    if (end_boot_ms == BOOT_MS_NEVER)
+        buf_append_text(text, view->is_minority ? " only when half of the nodes are reachable"
+                                                : " only when they respond");
+    else
+        buf_printf(text, " in %" PRIu64 " s",
+                   (end_boot_ms - min_u64(end_boot_ms, view->now.boot_ms) + 999) / 1000);
+}
+
 /* Appends a description of what a pod on an unreachable node is waiting for. */
 static void unreachable_describe(const struct control_view *view,
                                  const struct control_workload *workload,
-                                 const struct pod_info *pod, struct buf *text)
+                                 const struct wire_slot *slot, uint64_t node, struct buf *text)
 {
-    const struct wire_assignment *assignment =
-        store_assignment(view->store, pod->node, pod->pod_uid);
-    const uint32_t toleration_s = pod_toleration_s(workload, pod->template_hash,
-                                                   assignment != NULL ? assignment->mutation : 0);
+    boot_ms_t end_boot_ms = 0;
+    STORE_BRIEFS_FOREACH (pod, view->store, .slot = slot)
+        if (pod->awaited)
+            end_boot_ms =
+                max_u64(end_boot_ms, wait_end_of_pod(view, workload, pod, workload->on_silence));
     buf_append_text(text, "waiting for unreachable node ");
-    why_name_node(view, pod->node, text);
-    if (toleration_s == TOLERATION_FOREVER)
+    why_name_node(view, node, text);
+    if (end_boot_ms == BOOT_MS_NEVER && !view->is_minority) {
         buf_append_text(text, ", which the pod tolerates without a time limit");
-    else
-        buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
-                   workload->once.applies ? "fails" : "is replaced", toleration_s);
-    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node remove");
+    } else {
+        buf_printf(text, "; the pod %s", workload->once.applies ? "fails" : "is replaced");
+        describe_wait_end(view, end_boot_ms, text);
+    }
+    buf_printf(text, "; to stop waiting, %suse shoal node remove",
+               view->is_minority ? "" : "delete the pod or ");
+    if (workload->leased)
+        buf_append_text(text, " (its lease must still expire)");
+}
+
+/* Appends what a vacancy may not do until `end_boot_ms`. Returns false if that time has come. */
+static bool describe_silence(const struct control_view *view, const char *action,
+                             boot_ms_t end_boot_ms, struct buf *text)
+{
+    if (end_boot_ms <= view->now.boot_ms)
+        return false;
+    buf_printf(text, "%swaiting for unreachable nodes; the pod %s",
+               text->size_bytes > 0 ? "; " : "", action);
+    describe_wait_end(view, end_boot_ms, text);
+    buf_append_text(text, "; to stop waiting, use shoal node remove");
+    return true;
 }
 
 static void describe_assignment(const struct control_view *view, const struct pod_info *pod_info,
@@ -159,6 +189,8 @@ static void describe_vacancy(const struct control *control, const struct control
         why_name_node(view, node, why);
         return;
     }
+    if (describe_silence(view, "starts", wait_end_of_unseen(view, workload), why))
+        return;
     const bool is_current = template_hash == workload->template_hash;
     if (is_current && admission_why(control, view, workload, slot->ordinal, 0, why))
         return;
@@ -202,6 +234,9 @@ static void describe_vacancy(const struct control *control, const struct control
                         "; to update without spare devices, set spec.strategy.type to Recreate");
     if (!view->may_heal)
         buf_append_text(why, "; rescheduling is on hold until the other nodes respond");
+    else if (workload->preempts && workload->priority > control->lowest_priority)
+        (void)describe_silence(view, "may preempt others",
+                               wait_end_of_preemption(view, workload, slot->ordinal), why);
 }
 
 const char *why_node(const struct control *control, const struct control_view *view,
@@ -256,7 +291,7 @@ const char *control_why(const struct control *control, const struct control_view
         else if (!best.present)
             describe_vacancy(control, view, workload, &slot, workload->template_hash, &why);
         else if (best.awaited)
-            unreachable_describe(view, workload, &best, &why);
+            unreachable_describe(view, workload, &slot, best.node, &why);
         else if (!is_ready)
             describe_assignment(view, &best, &why);
     }

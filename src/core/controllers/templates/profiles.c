@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/priority.h"
-#include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -116,34 +115,21 @@ bool spec_has_required_rule(const struct model_workload *spec)
 
 /* ---- Tolerations of an unreachable node */
 
-uint32_t spec_toleration_s(const struct control_workload *workload,
-                           const struct model_workload *spec)
-{
-    const uint32_t toleration_s = silence_toleration_s(spec);
-    if (workload->controller->per_node) /* No other node could replace the pod. */
-        return 0;
-    if (toleration_s == TOLERATION_UNSET)
-        return workload->once.applies ? SILENCE_LONG_MS / 1000 : 0;
-    return toleration_s;
-}
-
 uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,
                           uint64_t mutation)
 {
     const struct pod_profile *profile = profile_find(workload, template_hash, mutation);
-    if (workload->once.applies || workload->controller->standalone)
-        return workload->toleration_s;
-    if (profile != NULL)
-        return profile->toleration_s;
-    return template_hash == workload->template_hash ? workload->toleration_s : 0;
+    return profile == NULL || workload->once.applies || workload->controller->standalone
+               ? workload->toleration_s
+               : profile->toleration_s;
 }
 
-bool profiles_may_await(const struct control_workload *workload)
+bool profiles_have_toleration(const struct control_workload *workload)
 {
     for (size_t i = 0; i < workload->profiles.count; i++)
-        if (workload->profiles.items[i]->toleration_s > 0)
+        if (workload->profiles.items[i]->toleration_s != TOLERATION_UNSET)
             return true;
-    return workload->toleration_s > 0;
+    return workload->toleration_s != TOLERATION_UNSET;
 }
 
 /* ---- Creating and freeing */
@@ -205,7 +191,7 @@ static struct pod_profile *profile_add(struct control_workload *workload,
         (struct pod_profile){.template_hash = assignment->template_hash,
                              .mutation = assignment->mutation,
                              .priority = INT32_MIN,
-                             .toleration_s = spec_toleration_s(workload, spec),
+                             .toleration_s = silence_toleration_s(spec),
                              .labels = model_pod_labels_of(spec, workload->uid, MODEL_ORDINAL_ANY)};
     profile->labels.pairs = copy_pairs(&spec->template_labels);
     profile->labels.workload_name = strrchr(workload->key, '/') + 1;
@@ -263,7 +249,6 @@ static struct pod_profile *profile_load(struct profiling *pass,
     }
     struct pod_profile *profile = profile_add(pass->workload, &version, pod);
     profile_take_priority(pass->control, pass->view->store, profile);
-    pass->control->may_await |= profile->toleration_s > 0;
     if (profile->spec != NULL || version.spec == &version.decoded)
         pass->control->run_bytes += parse_cost_bytes(version.body);
     pass->has_changed = true;

@@ -53,13 +53,11 @@ bool profiles_may_match(const struct control_workload *workload, const struct mo
                         const struct model_pod_labels *owner);
 bool spec_has_required_rule(const struct model_workload *spec); /* Accepts NULL. */
 
-/* These return how long a pod waits for its unreachable node (pods/unreachable.h). */
-uint32_t spec_toleration_s(const struct control_workload *workload,
-                           const struct model_workload *spec);
+/* Returns the `silence_toleration_s` of a pod. */
 uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,
                           uint64_t mutation);
-/* Returns false if no pod of the workload would wait. O(profiles). */
-bool profiles_may_await(const struct control_workload *workload);
+/* Returns false if no pod of the workload has one. O(profiles). */
+bool profiles_have_toleration(const struct control_workload *workload);
 
 /* Adds the missing profiles, marks those in use, and computes `ret_relabeled`. Returns true if a
  * profile is new or unused. O(assignments of the workload). */

@@ -5,16 +5,12 @@
 #include "src/core/controllers/kinds/gang.h"
 #include "src/core/controllers/kinds/job_policy.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/waits.h"
 
-/* An attempt lasts this long after a rank has failed. The rank may only have noticed that a peer
- * was gone, and that peer's node must be able to report why, for example that it succeeded. */
+/* An attempt lasts this long after a rank has failed or was lost. A rank may only have noticed that
+ * a peer was gone, and that peer's node must be able to report why, for example that it succeeded.
+ */
 #define EXIT_SETTLE_MS 2000
-/* An attempt lasts this long without a rank whose node is unreachable. It therefore survives the
- * restart of an agent, which does not affect containers. */
-#define ABSENCE_MS 8000
-/* On the minority's side of a partition, a node without a rank waits this long instead. The attempt
- * is probably intact on the other side, and a newer one would replace it. */
-#define BYSTANDER_ABSENCE_MS 300000
 /* How long a gang that was placed keeps its reservations while it lacks a node for some rank. */
 #define KEEP_MS 120000
 
@@ -157,21 +153,18 @@ static uint64_t patience_ms(const struct roll_call *call)
     }
     if (call->has_stopping)
         return 0;
-    if (call->failed_node != 0 || is_doubled)
-        return EXIT_SETTLE_MS;
-    if (!is_missing)
-        return UINT64_MAX;
-    return call->view->is_minority && !workload_has_pods(workload) ? BYSTANDER_ABSENCE_MS
-                                                                   : ABSENCE_MS;
+    return call->failed_node != 0 || is_doubled || is_missing ? EXIT_SETTLE_MS : UINT64_MAX;
 }
 
 static void watch_ranks(const struct roll_call *call, struct gang_attempts *gang)
 {
     const boot_ms_t now_boot_ms = call->view->now.boot_ms;
     const uint64_t left_ms = patience_ms(call);
+    const bool is_certain =
+        call->failed_node != 0 || wait_end_of_unseen(call->view, call->workload) <= now_boot_ms;
     if (left_ms == UINT64_MAX)
         gang->over_boot_ms = BOOT_MS_NEVER;
-    else if (call->view->may_heal)
+    else if (call->view->may_heal && is_certain)
         gang->over_boot_ms = min_u64(gang->over_boot_ms, now_boot_ms + left_ms);
     else /* This node may only lack assignments, so the time begins later. */
         gang->over_boot_ms = now_boot_ms + left_ms;

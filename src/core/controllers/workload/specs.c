@@ -109,11 +109,15 @@ static void mirrors_note_spec(struct control_workload *workload, struct bytes bo
     workload->orphans = deletion.marked && deletion.orphans && !workload->controller->standalone;
 }
 
-/* Sets the workload's toleration time from its spec, which must be decoded. */
-static void unreachable_note_spec(struct control *control, struct control_workload *workload)
+/* Returns what it takes to replace a pod of the workload while its node is silent. */
+static enum silence_action action_on_silence(const struct control_workload *workload)
 {
-    workload->toleration_s = spec_toleration_s(workload, workload->spec);
-    control->may_await = control->may_await || workload->toleration_s > 0;
+    if (workload->once.applies)
+        return SILENCE_FAIL;
+    const bool is_task = workload->controller->runs_to_completion ||
+                         (workload->controller->standalone &&
+                          workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE);
+    return is_task || workload->has_leased_name ? SILENCE_RESTART : SILENCE_START_SPARE;
 }
 
 /* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
@@ -189,8 +193,9 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->is_gang = workload->spec->run.gang;
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->is_gang && workload->controller->runs_once(workload->spec);
-    unreachable_note_spec(ctx->control, workload);
+    workload->toleration_s = silence_toleration_s(workload->spec);
     leases_note_spec(ctx, workload, object);
+    workload->on_silence = action_on_silence(workload);
     profiles_note_spec(ctx->control, ctx->view->store, workload);
     priority_take(ctx->view->store, workload);
 }

@@ -61,7 +61,7 @@ void swim_start(struct core *core)
                            !core->bootstrap.pending && member_count(core->members) == 1;
     core->is_joining = !core->alone_at_start && member_count(core->members) == 1;
     core->synced = core->alone_at_start;
-    core->start_boot_ms = core->now.boot_ms;
+    core->start_boot_ms = core->side.since_boot_ms = core->now.boot_ms;
     core->sync_boot_ms = core->now.boot_ms + SYNC_FAST_PERIOD_MS;
     member_start(core->members, core->now, &core->member_output);
     swim_flush(core);
@@ -97,8 +97,8 @@ static void set_stale(struct core *core, uint64_t node, uint64_t generation)
     const bool was_stale = store_assignment_is_stale(core->store, node, generation);
     store_set_node_stale(core->store, node, generation);
     records_mark_node(core, node);
-    if (control_may_await(core->control)) {
-        struct control_view view = control_view_of(core);
+    if (!was_stale) {
+        const struct control_view view = control_view_of(core);
         control_node_lost(core->control, &view, node, &core->control_output);
     }
     notify_staleness(core, node, was_stale ? 0 : generation);
@@ -246,13 +246,6 @@ static void execute(struct core *core, const struct member_output_item *item)
         return;
     case MEMBER_EVICTABLE:
         member_evictable(core, item->node);
-        return;
-    case MEMBER_HEALING_PAUSED:
-        core->members_changed = true;
-        effects_trace(core->effects, "isolation guard: rescheduling %s",
-                      item->paused ? "is on hold" : "has resumed");
-        if (item->paused)
-            effects_mark_warning(core->effects);
         return;
     case MEMBER_SYNC_WITH:
         rounds_sync_with(core, item->node);

@@ -83,7 +83,6 @@ bool swim_start_hold_over(const struct core *core)
 bool swim_may_heal(const struct core *core)
 {
     return core->adoption_done && core->synced && !core->leaving && !core->is_banned &&
-           !member_is_healing_paused(core->members) &&
            (core->unknown_count == 0 || swim_start_hold_over(core));
 }
 

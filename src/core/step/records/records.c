@@ -41,7 +41,7 @@ void records_publish_status(struct core *core)
         .problems_count = problems_publish(core, problems),
         .assignments_complete = core->assignments_complete,
         .lacks_state = core->lacks_state,
-        .healing_paused = member_is_healing_paused(core->members),
+        .healing_paused = core->side.state == SIDE_MINORITY,
         .pressure = {(const uint8_t *)core->pressure, strlen(core->pressure)},
         .network_problem = {(const uint8_t *)core->network_problem, strlen(core->network_problem)},
         .reserved_for = control_reserved_for(core->control),

@@ -77,6 +77,7 @@ void rounds_assume_synced(struct core *core)
                        !archive_is_busy(core) && core->transfer.source == 0 &&
                        !core->transfer.is_behind;
     bool nobody = swim_start_hold_over(core) && member_live_count(core->members) <= 1;
+    core->side.lacks_assignments |= nobody && !core->synced;
     if (long_enough || nobody)
         core->synced = true;
     if (long_enough)

@@ -95,6 +95,8 @@ static void note_digest(struct core *core, uint64_t node, const struct address *
     core->is_joining = core->is_joining && core->differs;
     if (core->transfer.is_unfinished && !core->differs && peer_has_state(core, node))
         core->transfer.is_unfinished = false;
+    if (!core->differs)
+        side_note_equal_digest(core);
     digests_note(core, node, !core->differs);
     if (core->transfer.source == 0 && !bootstrap_lacks_records(core))
         archive_take_digest(core, node, address, digest);

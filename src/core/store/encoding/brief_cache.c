@@ -63,9 +63,6 @@ static struct store_assignment_brief read_brief(const struct store *store, uint3
         case 36:
             brief.ended_by_failure = wire_peek_unsigned(&peek) != 0;
             break;
-        case 41:
-            brief.node_incarnation = (uint32_t)wire_peek_unsigned(&peek);
-            break;
         case 42:
             brief.running_wall_ms = wire_peek_unsigned(&peek);
             break;

@@ -57,7 +57,10 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
                             bool awaited)
 {
     struct record *record = find_assignment(store, node, pod_uid);
-    if (record == NULL || record->awaited == awaited)
+    if (record == NULL)
+        return false;
+    record->given_up = !awaited;
+    if (record->awaited == awaited)
         return false;
     record->awaited = awaited;
     return has_stale_node(store, record);
@@ -161,6 +164,7 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
         return NULL;
     walk->brief = *brief_cache_get(walk->store, id);
     walk->brief.awaited = is_awaited(walk->store, record_at(walk->store, id));
+    walk->brief.given_up = record_at(walk->store, id)->given_up;
     walk->brief.ready = walk->brief.ready && !walk->brief.awaited;
     return &walk->brief;
 }

@@ -269,10 +269,11 @@ START_TEST(a_rebooted_node_does_not_start_its_ranks_alone)
     world_kill(&world, 1);
     world_run(&world, 500);
     world_restart(&world, 1, false, NULL);
-    world_run(&world, 5000);
+    world_run(&world, 1400); /* The first attempt lasts two seconds without its ranks. */
     ck_assert_uint_eq(world.pods_started, SIZE);
     world_run(&world, 5000);
     expect_attempt(2, 0);
+    ck_assert_uint_eq(world.pods_started, 2 * SIZE);
 }
 END_TEST
 

@@ -138,6 +138,14 @@ static void keep_past(void *context, const struct wire_slot *slot,
         wire_assignment_encode(past, kept);
 }
 
+/* This fixture forgets a node when it dies, so no pod waits for it. */
+static void await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                             bool awaited)
+{
+    const struct port *port = context;
+    (void)store_await_assignment(port->node->store, node, pod_uid, awaited);
+}
+
 static void publish_decline(void *context, struct wire_decline *decline)
 {
     struct port *port = context;
@@ -193,6 +201,7 @@ static struct control_output output_of(struct port *port)
         .publish_assignment = publish_assignment,
         .write_object = write_record,
         .persist_history = keep_past,
+        .await_assignment = await_assignment,
         .publish_decline = publish_decline,
         .request_lease = ask_lease,
         .withdraw = withdraw,

@@ -170,9 +170,6 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
     case MEMBER_EVICTABLE:
         note_evictable(cluster, host, item->node);
         break;
-    case MEMBER_HEALING_PAUSED:
-        host->holdings_count += item->paused;
-        break;
     case MEMBER_SYNC_WITH:
         host->syncs_count++;
         break;

@@ -53,7 +53,6 @@ struct host {
     char fatal[512];
     size_t name_conflicts_count;
     bool leave_done;
-    size_t holdings_count;
     size_t syncs_count;
     size_t datagrams_sent, streams_sent;
     size_t datagram_bytes_sent;

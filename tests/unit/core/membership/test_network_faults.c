@@ -49,7 +49,7 @@ START_TEST(test_two_members)
 }
 END_TEST
 
-/* When one of three survives, rescheduling pauses and then resumes. Fails without guard_death(). */
+/* What the last survivor does about the deaths is tested in step/test_silence.c. */
 START_TEST(test_three_members_lose_two)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
@@ -58,34 +58,8 @@ START_TEST(test_three_members_lose_two)
     uint64_t dead_ms = cluster_wait_status_everywhere(cluster, 1, MEMBER_DEAD, 20000);
     ck_assert_uint_ne(dead_ms, NEVER_MS);
     ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 2, MEMBER_DEAD, 20000), NEVER_MS);
-    ck_assert(!table_is_evictable(cluster->hosts[0].table, cluster->hosts[1].id));
-    ck_assert(!table_is_evictable(cluster->hosts[0].table, cluster->hosts[2].id));
-    ck_assert(member_is_healing_paused(cluster->hosts[0].table));
-    uint64_t held_ms = cluster_wait_evictable_everywhere(cluster, 1, 20000);
-    ck_assert_uint_ge(held_ms, 9900);
-    ck_assert_uint_le(held_ms, 10100);
-    ck_assert(!member_is_healing_paused(cluster->hosts[0].table));
+    ck_assert_uint_ne(cluster_wait_evictable_everywhere(cluster, 1, 1100), NEVER_MS);
     cluster_free(cluster);
-}
-END_TEST
-
-/* When three of five fail at once, no member is evicted until the isolation guard expires. Fails if
- * guard_blocks_until() ignores suspects, because the first death would be acted on before the
- * others are declared. */
-START_TEST(test_mass_failure_pauses_eviction_from_the_first_death)
-{
-    for (uint64_t seed = 0; seed < 10; seed++) {
-        struct cluster *cluster = cluster_of_joined(5, 40 + seed);
-        for (size_t i = 2; i < 5; i++)
-            cluster_kill_host(cluster, i);
-        uint64_t death_ms = cluster->now_ms;
-        for (size_t i = 2; i < 5; i++)
-            ck_assert_uint_ne(cluster_wait_evictable_everywhere(cluster, i, 60000), NEVER_MS);
-        for (size_t i = 0; i < 2; i++)
-            for (size_t j = 2; j < 5; j++)
-                ck_assert_uint_ge(cluster->hosts[i].evictable_ms[j], death_ms + 10000);
-        cluster_free(cluster);
-    }
 }
 END_TEST
 
@@ -102,8 +76,6 @@ START_TEST(test_failed_sendto_is_a_failed_probe)
         ck_assert(cluster_sees(cluster, i, 4, MEMBER_DEAD));
         ck_assert(cluster_sees(cluster, 4, i, MEMBER_DEAD));
     }
-    /* The isolated member pauses rescheduling. */
-    ck_assert_uint_ge(cluster->hosts[4].holdings_count, 1);
     cluster_heal(cluster);
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
     cluster_free(cluster);
@@ -594,7 +566,6 @@ int main(void)
     tcase_add_test(tcase, test_one_member_alone);
     tcase_add_test(tcase, test_two_members);
     tcase_add_test(tcase, test_three_members_lose_two);
-    tcase_add_test(tcase, test_mass_failure_pauses_eviction_from_the_first_death);
     tcase_add_test(tcase, test_failed_sendto_is_a_failed_probe);
     tcase_add_test(tcase, test_failed_sendto_tries_indirect_probes_immediately);
     tcase_add_test(tcase, test_brief_sendto_failures_kill_no_member);

@@ -13,6 +13,11 @@
 #define WALL_0           UINT64_C(1748736000000) /* 2025-06-01 */
 #define UNSYNCHRONIZED   EFFECT_META_PREFIX "unsynchronized"
 
+/* A field of a pod's spec, in JSON: the pod is replaced as soon as its node is declared dead. */
+#define NO_WAIT                                                                                    \
+    "\"tolerations\":[{\"effect\":\"NoExecute\",\"key\":\"node.kubernetes.io/unreachable\","       \
+    "\"operator\":\"Exists\",\"tolerationSeconds\":0}]"
+
 struct packet {
     uint64_t due_ms;
     size_t from, to;

@@ -21,7 +21,7 @@
 #define REPLICASET  "replicasets.apps/default/r"
 #define REVISIONS   "controllerrevisions.apps/default/"
 #define THREE       "'replicas':3,"
-#define SPEC(image) "'spec':{'containers':[{'name':'c','image':'" image "'}]}"
+#define SPEC(image) "'spec':{" NO_WAIT ",'containers':[{'name':'c','image':'" image "'}]}"
 #define POD(name, a)                                                                               \
     "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'" name "'," a "}," SPEC("a:1") "}"
 #define LABELS "'labels':{'app':'w'}"

@@ -21,7 +21,7 @@
 #define PEERS             3
 #define SET               "replicasets.apps/default/w"
 #define DEPLOYMENT        "deployments.apps/default/w"
-#define CONTAINERS(image) "'containers':[{'name':'c','image':'" image "'}]"
+#define CONTAINERS(image) NO_WAIT ",'containers':[{'name':'c','image':'" image "'}]"
 #define TEMPLATE(image, fields)                                                                    \
     "'template':{'metadata':{'labels':{'app':'w'}},'spec':{" fields CONTAINERS(image) "}}"
 #define APPS(kind, replicas, image)                                                                \

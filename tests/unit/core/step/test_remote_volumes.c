@@ -61,7 +61,8 @@ static void put_workload(const char *kind, const char *key, const char *rest)
                 "{\"apiVersion\":\"apps/v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"w\","
                 "\"namespace\":\"%s\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
                 "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
-                "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{"
+                "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}]," NO_WAIT
+                ",\"volumes\":[{"
                 "\"name\":\"data\",\"persistentVolumeClaim\":{\"claimName\":\"data-w-0\"}}]}}}}",
                 kind, namespace_name, rest);
     put(key, body);

@@ -495,7 +495,9 @@ START_TEST(a_policy_can_ask_for_a_restart_after_a_disruption)
                  "[{type: DisruptionTarget}]}]}");
     const size_t peer = runner();
     cluster_kill(&c, peer);
-    cluster_run(&c, 20000);
+    cluster_run(&c, 60000);
+    EXPECT_JOB((peer + 1) % 3, "", 0, 1);
+    cluster_run(&c, 10000);
     EXPECT_JOB((peer + 1) % 3, "", 0, 2);
 }
 END_TEST

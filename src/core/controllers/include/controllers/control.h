@@ -65,8 +65,7 @@ struct control_view {
     uint32_t congestion;
     bool has_backlog;     /* See `struct event`. */
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
-    /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
-     * and is not held back by the isolation guard. */
+    /* True if the node has synchronized with a peer (or is alone), and has adopted its pods. */
     bool may_heal;
     bool is_synced; /* The node believes that it has caught up with its peers. */
     bool leaving;
@@ -75,9 +74,11 @@ struct control_view {
     bool is_plan;
     bool repelled;       /* Some member has a NoExecute taint, which may evict pods. */
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
-    bool may_lose;    /* This node's version of an object may be about to lose to the majority's. */
-    bool is_minority; /* Fewer than half of the members are reachable. */
-    /* When `is_minority` last changed, or else when the agent started. */
+    bool may_lose; /* This node's version of an object may be about to lose to the majority's. */
+    /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */
+    bool is_minority;
+    bool lacks_assignments; /* The agent has restarted, and none of its peers has responded. */
+    /* When this node last lost or regained half of the nodes, or else when the agent started. */
     boot_ms_t side_since_boot_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     size_t voters_count;
@@ -263,8 +264,6 @@ void control_assignment_received(struct control *control, const struct wire_assi
  * O(assignments of the node). */
 void control_node_changed(struct control *control, const struct store *store, uint64_t node,
                           boot_ms_t now_boot_ms);
-/* Returns true if any workload's pods wait, or used to wait, for unreachable nodes. */
-bool control_may_await(const struct control *control);
 /* Reports that `node` became unreachable. Decides at once which of its pods keep their slots, so
  * that those pods never disappear from the API. O(assignments of the node's workloads). */
 void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,

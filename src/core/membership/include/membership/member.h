@@ -199,8 +199,6 @@ bool member_is_superseded(const struct member_table *table, uint64_t node);
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
-/* Returns true while the isolation guard pauses healing. */
-bool member_is_healing_paused(const struct member_table *table);
 
 /* Filter for `member_pick`. Returns false to exclude a member. */
 typedef bool (*member_filter)(void *context, const struct member_view *view);

@@ -28,8 +28,6 @@ enum member_output_kind {
     /* The assignments of the dead `node` may now be taken over. Sent again whenever a later attempt
      * to contact it fails, because it may have restarted in between. */
     MEMBER_EVICTABLE,
-    /* The isolation guard paused or resumed healing, according to `paused`. */
-    MEMBER_HEALING_PAUSED,
     /* Run anti-entropy with this live member, after a join or a healed partition. */
     MEMBER_SYNC_WITH,
     /* Persist `payload`, the map form of the member record, under `node`. */
@@ -54,7 +52,6 @@ struct member_output_item {
     enum member_status status_new;
     enum member_change change;
     bool may_piggyback;
-    bool paused;
     uint64_t node;
     uint64_t key;
     uint64_t variant;

@@ -26,9 +26,6 @@ struct member_timing {
     uint32_t heal_interval_ms; /* Interval for retrying the seeds and two dead members. */
     uint32_t push_pull_min_ms; /* Initial interval between exchanges caused by differing views. */
     uint32_t push_pull_max_ms;
-    /* Losing over 55% of the members within this window counts as a mass loss. */
-    uint32_t guard_window_ms;
-    uint32_t guard_hold_ms;  /* How long a mass loss pauses healing. */
     uint32_t dead_memory_ms; /* How long dead and departed members are remembered. */
 };
 

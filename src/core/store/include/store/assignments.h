@@ -99,9 +99,10 @@ struct store_assignment_brief {
     bool ready;
     bool wants_move;
     bool ended_by_failure;
-    bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
+    bool awaited;  /* Kept although its node is stale; see `store_await_assignment`. */
+    bool given_up; /* That function was last called with false. */
     uint32_t rank;
-    uint32_t node_deaths, node_incarnation;
+    uint32_t node_deaths;
     uint32_t attempt, ended_attempt;
     uint64_t object_generation, template_hash;
     uint64_t admission, mutation;

@@ -1,0 +1,71 @@
+#include "src/core/step/members/side.h"
+
+#include "src/core/step/members/members.h"
+
+/* After a partition, peers return one by one. All of them are contacted within this time. It needs
+ * no wakeup, because probes cause several steps per second. */
+#define RETURN_MS 10000
+
+/* Suspects do not count, because an isolated node declares its peers dead one after the other. */
+bool side_is_minority(const struct core *core)
+{
+    struct member_stats stats;
+    member_stats(core->members, &stats);
+    return core->side.state != SIDE_MAJORITY ||
+           (member_live_count(core->members) - stats.suspect_count) * 2 < core->expected_count;
+}
+
+static void enter_side(struct core *core, enum side_state state)
+{
+    core->side.state = state;
+    core->side.since_boot_ms = core->now.boot_ms;
+    effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s",
+                  core->candidates_count, core->expected_count,
+                  state == SIDE_MINORITY ? "is limited to Deployments" : "resumes");
+    if (state == SIDE_MINORITY)
+        effects_mark_warning(core->effects);
+}
+
+static void follow_members(struct core *core)
+{
+    struct side *side = &core->side;
+    if (core->candidates_count * 2 < core->expected_count) {
+        if (side->state != SIDE_MINORITY)
+            enter_side(core, SIDE_MINORITY);
+    } else if (core->expected_count == 1) {
+        side->state = SIDE_MAJORITY;
+        side->lacks_assignments = false;
+    } else if (side->state == SIDE_MINORITY ||
+               (side->lacks_assignments && core->candidates_count > 1)) {
+        enter_side(core, SIDE_RETURNING);
+        side->lacks_assignments = false;
+    } else if (core->now.boot_ms >= side->since_boot_ms + RETURN_MS) {
+        side->state = SIDE_MAJORITY;
+    }
+}
+
+void side_settle(struct core *core)
+{
+    struct side *side = &core->side;
+    struct member_view self;
+    if (!swim_may_heal(core) || !member_find(core->members, core->node, &self))
+        return;
+    /* A rebuild is O(members), so it is skipped while there are clearly enough live nodes. */
+    if (side->was_minority || side->lacks_assignments ||
+        member_live_count(core->members) * 2 < member_count(core->members)) {
+        swim_refresh_candidates(core);
+        follow_members(core);
+    }
+    const bool is_minority = side_is_minority(core);
+    core->members_changed |=
+        is_minority != side->was_minority || self.record->incarnation != side->incarnation;
+    side->was_minority = is_minority;
+    side->incarnation = self.record->incarnation;
+}
+
+void side_note_equal_digest(struct core *core)
+{
+    if (core->side.state == SIDE_RETURNING &&
+        member_live_count(core->members) >= core->expected_count)
+        core->side.state = SIDE_MAJORITY;
+}

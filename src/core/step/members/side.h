@@ -1,0 +1,34 @@
+/* Which side of a partition this node is on (proto/gossip.md 7.2). */
+#ifndef SHOAL_STEP_MEMBERS_SIDE_H
+#define SHOAL_STEP_MEMBERS_SIDE_H
+
+#include <stdbool.h>
+
+#include "base/time.h"
+
+struct core;
+
+enum side_state {
+    SIDE_MAJORITY, /* At least half of the nodes are live, so either of two nodes qualifies. */
+    SIDE_MINORITY,
+    SIDE_RETURNING, /* Enough nodes are back, but this node's view is from before their return. */
+};
+
+struct side {
+    enum side_state state;
+    boot_ms_t since_boot_ms; /* When the node last lost or regained half of the nodes. */
+    /* No known peer has responded since the agent started, so their pods are unknown. */
+    bool lacks_assignments;
+    /* What the controllers were last told. */
+    bool was_minority;
+    uint32_t incarnation;
+};
+
+/* Returns true unless at least half of the nodes respond, and this node has caught up with them. */
+bool side_is_minority(const struct core *core);
+/* Follows the membership, and sets `members_changed` if the controllers need to know. */
+void side_settle(struct core *core);
+/* Reports that a peer has the same state as this node. */
+void side_note_equal_digest(struct core *core);
+
+#endif

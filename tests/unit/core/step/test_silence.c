@@ -1,0 +1,341 @@
+/* Tests what nodes do, and do not do, while a peer is silent (docs/adr/0306). */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/text.h"
+#include "model/load.h"
+#include "tests/unit/core/existing_object.h"
+#include "tests/unit/core/step/cluster.h"
+
+#define DEPLOYMENT "deployments.apps/default/d"
+#define JOB        "jobs.batch/default/j"
+#define SMALL      "containers: [{name: c, image: i}]"
+#define WHOLE_NODE "containers: [{name: c, image: i, resources: {requests: {cpu: 900m}}}]"
+#define TOLERATES(s)                                                                               \
+    "tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, "    \
+    "tolerationSeconds: " #s "}], "
+
+static struct cluster c;
+
+static void run_s(uint64_t seconds)
+{
+    cluster_run(&c, seconds * 1000);
+}
+
+static void start(size_t count)
+{
+    cluster_init(&c, count, 1000);
+    c.pods_run = true;
+    for (size_t i = 0; i < count; i++)
+        cluster_start(&c, i);
+    cluster_agree(&c, 10000);
+    run_s(40);
+}
+
+static void end(void)
+{
+    cluster_fini(&c);
+}
+
+static void apply(const char *key, const char *text)
+{
+    struct model_objects objects;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
+    cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+    run_s(3);
+}
+
+static void apply_deployment(int replicas, const char *pod)
+{
+    char text[1024];
+    TEXT_FORMAT(
+        text,
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {replicas: %d, "
+        "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {%s}}}}",
+        replicas, pod);
+    apply(DEPLOYMENT, text);
+}
+
+static void apply_job(int count, bool is_gang, const char *pod)
+{
+    char text[1024];
+    TEXT_FORMAT(text,
+                "{apiVersion: batch/v1, kind: Job, metadata: {name: j, annotations: {%s}}, spec: {"
+                "completionMode: Indexed, completions: %d, parallelism: %d, template: {spec: "
+                "{restartPolicy: Never, %s}}}}",
+                is_gang ? "shoal.dev/gang: 'true'" : "", count, count, pod);
+    apply(JOB, text);
+}
+
+static void isolate(size_t peer, bool is_cut)
+{
+    for (size_t i = 0; i < c.peers_count; i++)
+        if (i != peer)
+            cluster_cut(&c, peer, i, is_cut);
+}
+
+static void cut_switch(bool is_cut)
+{
+    for (size_t i = 0; i < c.peers_count; i++)
+        isolate(i, is_cut);
+}
+
+/* Returns the first peer from `peer` on that runs a pod. */
+static size_t runner_from(size_t peer)
+{
+    while (c.peers[peer].pods_count == 0)
+        ck_assert_uint_lt(++peer, c.peers_count);
+    return peer;
+}
+
+static void report(size_t peer, struct core_pod pod)
+{
+    memcpy(pod.pod_uid, c.peers[peer].pods[0].uid, sizeof(pod.pod_uid));
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_POD_STATUS, .pod = pod});
+}
+
+static void expect_pods_at(int line, uint64_t started, uint64_t stopped)
+{
+    uint64_t starts = 0, stops = 0;
+    for (size_t i = 0; i < c.peers_count; i++) {
+        starts += c.peers[i].pods_started;
+        stops += c.peers[i].pods_stopped;
+    }
+    ck_assert_msg(starts == started && stops == stopped, "line %d: %d pods started and %d stopped",
+                  line, (int)starts, (int)stops);
+}
+#define EXPECT_PODS(started, stopped) expect_pods_at(__LINE__, started, stopped)
+
+static void expect_why(size_t peer, const char *key, const char *part)
+{
+    char text[512];
+    struct core *core = c.peers[peer].core;
+    const struct store_object object = existing_object(core, key);
+    ck_assert_msg(strstr(core_why_pending(core, object.uid, 0, text, sizeof(text)), part), "%s",
+                  text);
+}
+
+/* ---- The length of a wait */
+
+static const struct {
+    size_t nodes_count;
+    const char *pod;
+    uint64_t age_s, wait_s;
+} waits[] = {
+    {3, SMALL, 0, 60},
+    {2, SMALL, 0, 60},
+    {3, SMALL, 120, 124},
+    {3, SMALL, 400, 300},
+    {3, TOLERATES(10) SMALL, 120, 10},
+    {3, TOLERATES(400) SMALL, 0, 400},
+};
+
+START_TEST(a_job_waits_for_its_age_or_its_toleration)
+{
+    start(waits[_i].nodes_count);
+    apply_job(1, false, waits[_i].pod);
+    run_s(waits[_i].age_s);
+    const size_t home = runner_from(0);
+    cluster_kill(&c, home);
+    run_s(waits[_i].wait_s);
+    EXPECT_PODS(1, 0);
+    expect_why(home == 0, JOB, "the pod is replaced in ");
+    run_s(7);
+    EXPECT_PODS(2, 0);
+}
+END_TEST
+
+START_TEST(a_node_that_returns_without_the_pod_ends_the_wait)
+{
+    start(3);
+    apply_job(1, false, SMALL);
+    const size_t home = runner_from(0);
+    cluster_kill(&c, home);
+    run_s(10);
+    cluster_start(&c, home);
+    run_s(8);
+    EXPECT_PODS(2, 0);
+}
+END_TEST
+
+START_TEST(a_gang_survives_silence_until_a_rank_exits)
+{
+    start(4);
+    apply_job(2, true, WHOLE_NODE);
+    const size_t first = runner_from(0), second = runner_from(first + 1);
+    isolate(first, true);
+    run_s(45);
+    isolate(first, false);
+    run_s(20);
+    EXPECT_PODS(2, 0);
+    cluster_kill(&c, first);
+    run_s(10);
+    report(second, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED});
+    run_s(8);
+    EXPECT_PODS(4, 0);
+}
+END_TEST
+
+START_TEST(a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes)
+{
+    const bool is_minority = _i == 4;
+    start((size_t)_i);
+    apply("priorityclasses.scheduling.k8s.io//high",
+          "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: "
+          "100}");
+    apply_deployment(1, "priorityClassName: high, " WHOLE_NODE);
+    const size_t home = runner_from(0);
+    apply_job(_i - 1, false, WHOLE_NODE);
+    cut_switch(is_minority);
+    cluster_kill(&c, home);
+    run_s(60);
+    EXPECT_PODS(c.peers_count, 0);
+    expect_why(home == 0, DEPLOYMENT, is_minority ? "is replaced in " : "may preempt others in ");
+    run_s(is_minority ? 100 : 7);
+    EXPECT_PODS(c.peers_count + !is_minority, !is_minority);
+}
+END_TEST
+
+/* ---- Sides with fewer than half of the nodes */
+
+START_TEST(a_lost_switch_starts_and_stops_nothing)
+{
+    start((size_t)_i);
+    apply_deployment(2, SMALL);
+    apply_job(2, _i % 2, SMALL);
+    cut_switch(true);
+    run_s(45);
+    cut_switch(false);
+    run_s(60);
+    EXPECT_PODS(4, 0);
+}
+END_TEST
+
+START_TEST(the_survivors_of_a_mass_failure_heal_only_deployments)
+{
+    const size_t count = 3 + 2 * (size_t)_i, lost_count = count / 2 + 1;
+    start(count);
+    apply_deployment((int)count, SMALL);
+    apply_job((int)count, false, SMALL);
+    for (size_t i = 0; i < lost_count; i++)
+        cluster_kill(&c, i);
+    run_s(60);
+    EXPECT_PODS(2 * count, 0);
+    run_s(15);
+    EXPECT_PODS(2 * count + lost_count, 0);
+    run_s(300);
+    EXPECT_PODS(2 * count + lost_count, 0);
+}
+END_TEST
+
+START_TEST(a_wait_starts_again_with_the_majority)
+{
+    start(3);
+    apply_job(1, false, SMALL);
+    cut_switch(true);
+    cluster_kill(&c, runner_from(0));
+    run_s(100);
+    cut_switch(false);
+    run_s(60);
+    EXPECT_PODS(1, 0);
+    run_s(10);
+    EXPECT_PODS(2, 0);
+}
+END_TEST
+
+START_TEST(a_run_that_is_due_during_an_outage_starts_once)
+{
+    start(3);
+    apply("cronjobs.batch/default/c",
+          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: "
+          "'1 * * * *', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, " SMALL
+          "}}}}}}");
+    cut_switch(true);
+    run_s(45);
+    EXPECT_PODS(0, 0);
+    cut_switch(false);
+    run_s(30);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+START_TEST(a_minority_runs_a_job_that_was_submitted_to_it)
+{
+    start(3);
+    isolate(0, true);
+    run_s(20);
+    apply_job(1, false, SMALL);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+/* ---- Returning nodes */
+
+enum fate { KEEPS_RUNNING, CRASHES, RESTARTS, FATES_COUNT };
+
+static void report_running(size_t peer)
+{
+    const struct wire_container_status container = {.name = {(const uint8_t *)"c", 1},
+                                                    .state = WIRE_CONTAINER_STATE_RUNNING,
+                                                    .started_wall_ms =
+                                                        cluster_now(&c, peer).wall_ms};
+    report(peer, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                   .ready = true,
+                                   .containers = &container,
+                                   .containers_count = 1});
+}
+
+START_TEST(the_pod_that_has_really_run_longest_stays)
+{
+    start(3);
+    apply_deployment(1, SMALL);
+    const size_t home = runner_from(0);
+    report_running(home);
+    run_s(1);
+    isolate(home, true);
+    run_s(15);
+    const size_t spare = runner_from(runner_from(0) == home ? home + 1 : 0);
+    report_running(spare);
+    run_s(1);
+    if (_i == CRASHES)
+        report(home, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING});
+    else if (_i == RESTARTS)
+        report_running(home);
+    run_s(25);
+    isolate(home, false);
+    run_s(20);
+    EXPECT_PODS(2, 1);
+    ck_assert_uint_eq(runner_from(0), _i == KEEPS_RUNNING ? home : spare);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("silence");
+    TCase *tcase = tcase_create("silence");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_loop_test(tcase, a_job_waits_for_its_age_or_its_toleration, 0,
+                        (int)ARRAY_LENGTH(waits));
+    tcase_add_test(tcase, a_node_that_returns_without_the_pod_ends_the_wait);
+    tcase_add_test(tcase, a_gang_survives_silence_until_a_rank_exits);
+    tcase_add_loop_test(tcase, a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes, 2,
+                        5);
+    tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
+    tcase_add_loop_test(tcase, the_survivors_of_a_mass_failure_heal_only_deployments, 0, 2);
+    tcase_add_test(tcase, a_wait_starts_again_with_the_majority);
+    tcase_add_test(tcase, a_run_that_is_due_during_an_outage_starts_once);
+    tcase_add_test(tcase, a_minority_runs_a_job_that_was_submitted_to_it);
+    tcase_add_loop_test(tcase, the_pod_that_has_really_run_longest_stays, 0, FATES_COUNT);
+    suite_add_tcase(suite, tcase);
+    SRunner *tests = srunner_create(suite);
+    srunner_run_all(tests, CK_NORMAL);
+    int failed_count = srunner_ntests_failed(tests);
+    srunner_free(tests);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
