@@ -124,6 +124,15 @@ static void describe_wait_end(const struct control_view *view, boot_ms_t end_boo
                    (end_boot_ms - min_u64(end_boot_ms, view->now.boot_ms) + 999) / 1000);
 }
 
+/* Removing a node needs a majority of the voters. */
+static void describe_remedy(const struct control_view *view, const char *alternative,
+                            struct buf *text)
+{
+    buf_printf(text, "; to stop waiting, %suse shoal node remove%s",
+               view->is_minority ? "" : alternative,
+               view->lacks_majority ? " after shoal lease reset" : "");
+}
+
 /* Appends a description of what a pod on an unreachable node is waiting for. */
 static void unreachable_describe(const struct control_view *view,
                                  const struct control_workload *workload,
@@ -142,8 +151,7 @@ static void unreachable_describe(const struct control_view *view,
         buf_printf(text, "; the pod %s", workload->once.applies ? "fails" : "is replaced");
         describe_wait_end(view, end_boot_ms, text);
     }
-    buf_printf(text, "; to stop waiting, %suse shoal node remove",
-               view->is_minority ? "" : "delete the pod or ");
+    describe_remedy(view, "delete the pod or ", text);
     if (workload->leased)
         buf_append_text(text, " (its lease must still expire)");
 }
@@ -157,7 +165,7 @@ static bool describe_silence(const struct control_view *view, const char *action
     buf_printf(text, "%swaiting for unreachable nodes; the pod %s",
                text->size_bytes > 0 ? "; " : "", action);
     describe_wait_end(view, end_boot_ms, text);
-    buf_append_text(text, "; to stop waiting, use shoal node remove");
+    describe_remedy(view, "", text);
     return true;
 }
 
