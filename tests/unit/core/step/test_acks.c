@@ -243,7 +243,7 @@ START_TEST(dead_members_are_counted)
     start(5);
     for (size_t i = 2; i < 5; i++)
         cluster_kill(&c, i);
-    cluster_run(&c, 60000); /* Wait until the isolation guard has expired. */
+    cluster_run(&c, 60000); /* Wait until the peers are evictable. */
     uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 9900);
     ck_assert_ptr_null(cluster_response(&c, request));
