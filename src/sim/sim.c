@@ -4,7 +4,7 @@
 #include "src/sim/sim_internal.h"
 
 /* Time allowed to converge after the last fault (invariants 10 and 18). It is enough for these
- * delays in a row: the isolation guard, an unconfirmed suspicion, the startup delay, declined
+ * delays in a row: the return to a majority, an unconfirmed suspicion, the startup delay, declined
  * assignments (15 s) and the probing of dead nodes. */
 #define SETTLE_MS_MAX 120000
 

@@ -1,14 +1,14 @@
 /* Invariant 14: a node that loses all peers stops none of its pods, though it may start more as a
  * successor. The check isolates one node, or powers off all others, for longer than the suspicion
- * timeout and the isolation guard. StatefulSet pods are exempt, because other nodes may start pods
- * with the same names (workloads/statefulset.c). */
+ * timeout and the wait of a minority. StatefulSet pods are exempt, because other nodes may start
+ * pods with the same names (workloads/statefulset.c). */
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/sim/sim_internal.h"
 
-#define ALONE_MS 30000
+#define ALONE_MS 70000
 
 struct uids {
     uint8_t (*items)[16];

@@ -76,7 +76,7 @@ static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *
                                     uint64_t work_ms, uint32_t retries)
 {
     const uint32_t number = sim->gangs->count++;
-    char text[640];
+    char text[768];
     ASSERT(number < GANGS_MAX);
     struct sim_gang *gang = &sim->gangs->all[number];
     *gang = (struct sim_gang){.size = size, .work_ms = work_ms};
@@ -85,7 +85,9 @@ static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *
                 "{apiVersion: batch/v1, kind: Job, metadata: {name: g%u, annotations: {"
                 "shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
                 "completionMode: Indexed, backoffLimit: %u, template: {spec: {restartPolicy: "
-                "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %d, containers: "
+                "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %d, "
+                "tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: "
+                "NoExecute, tolerationSeconds: 6}], containers: "
                 "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
                 number, size, size, retries, priority_class, RANK_GRACE_S, (unsigned)POD_CPU_MILLI);
     sim_trace(sim, "user creates %s with %u ranks and priority '%s'", gang->key, size,
