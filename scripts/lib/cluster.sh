@@ -70,6 +70,15 @@ cluster_load_image() {
 # offline_example FILE: prints a file of examples/, with the tests' own busybox in place of the public image.
 offline_example() { sed 's|busybox:1|shoal.example/&|' "$SHOAL_ROOT/examples/$1"; }
 
+# tolerate_silence SECONDS: prints the field of a pod spec that replaces the default wait for a silent node. It is valid
+# in both YAML and JSON.
+tolerate_silence() {
+    printf '"tolerations": [{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": %d}]' "$1"
+}
+
+# impatient_web: prints examples/web.yaml with pods that even a minority of the nodes replaces at once.
+impatient_web() { sed "s|^      containers:|      $(tolerate_silence 0)\n&|" "$SHOAL_ROOT/examples/web.yaml"; }
+
 # _count_lines REGEX COMMAND...: prints how many lines of its output match, or nothing if it fails. Helpers that are polled
 # avoid jq 1.6, which takes 60 ms to start.
 _count_lines() {

@@ -46,11 +46,11 @@ case_the_death_of_the_submitter_stops_nothing() {
 case_two_of_five_machines_left_still_accept_and_heal() {
     local name
     given_cluster
-    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
+    impatient_web | machine_exec m1 shoal apply -f -
     await_ready m1 10
     for name in m3 m4 m5; do machine_power_off "$name"; done
     expect_soon 40 "all ten on the two" eval '[[ $(pods m1 "[.items[] | select(ready and (.spec.nodeName == \"m1\" or .spec.nodeName == \"m2\"))] | length") == 10 ]]'
-    sed 's|replicas: 10|replicas: 4|' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m2 shoal apply -f -
+    impatient_web | sed 's|replicas: 10|replicas: 4|' | machine_exec m2 shoal apply -f -
     expect_soon 20 "four" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 4 ]]'
     for name in m3 m4 m5; do machine_power_on "$name"; done
     for name in m3 m4 m5; do cluster_agent_start "$name"; done

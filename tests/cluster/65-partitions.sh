@@ -77,7 +77,7 @@ record_ready() {
 case_both_sides_of_a_partition_work_and_become_one() {
     local before recorder seen=$MACHINES_DIR/ready-seen
     given_cluster
-    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
+    impatient_web | machine_exec m1 shoal apply -f -
     await_ready m1 10
     put_namespace m1 doomed 'before'
     put_namespace m1 shared 'before'
@@ -130,7 +130,7 @@ case_both_sides_of_a_partition_work_and_become_one() {
     held_config_map '' | machine_exec m4 shoal apply -f -
     machine_exec m4 shoal delete namespace doomed
     put_namespace m1 doomed 'edited after its deletion'
-    # The side that lost more nodes waits for the isolation guard. Then each side runs ten replicas.
+    # Each side runs ten replicas. Without the toleration, the minority would first wait for a minute.
     expect_soon 60 "ten on the left" eval '[[ $(ready_on m1 m1 m2) == 10 ]]'
     expect_soon 60 "ten on the right" eval '[[ $(ready_on m4 m3 m4 m5) == 10 ]]'
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Jobs, whose pods run to completion. Uses kubectl as in 77-kubectl.sh.
 
-apply_job() { # NAME SPEC COMMAND [POD SPEC]
+apply_job() { # NAME SPEC COMMAND [POD FIELD [POD FIELD]]
     machine_exec m2 shoal apply -f - <<YAML
 apiVersion: batch/v1
 kind: Job
@@ -12,6 +12,7 @@ spec:
     spec:
       restartPolicy: Never
       ${4:-}
+      ${5:-}
       terminationGracePeriodSeconds: 1
       containers: [{name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, '$3']}]
 YAML
@@ -101,9 +102,9 @@ case_a_disruption_fails_a_job_only_by_its_rule() {
     near+=' {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m5]}]}}]}}'
     given_cluster
     apply_job deleted "$rule" 'sleep 1000'
-    apply_job lost "$rule" 'sleep 1000' 'nodeName: m5'
+    apply_job lost "$rule" 'sleep 1000' 'nodeName: m5' "$(tolerate_silence 0)"
     apply_job patient "backoffLimit: 0
-  ${rule/FailJob/Ignore}" 'sleep 1000' "$near"
+  ${rule/FailJob/Ignore}" 'sleep 1000' "$near" "$(tolerate_silence 0)"
     await_ready m1 3
     machine_exec m1 shoal delete pods -l batch.kubernetes.io/job-name=deleted
     expect_soon 20 "a deleted pod ends its Job" _jobs_are "PodFailurePolicy 1 1"

@@ -26,6 +26,7 @@ spec:
     metadata: {labels: {app: db}}
     spec:
       terminationGracePeriodSeconds: 1
+      $(tolerate_silence 0)
       containers: [{name: main, image: 'shoal.example/$3'}]
 YAML
 }
@@ -137,7 +138,8 @@ case_a_statefulset_is_created_again_around_its_running_pods() {
     machine_exec m1 shoal get statefulset db -o json |
         jq '.metadata = {name: "web"} | del(.status, .spec.volumeClaimTemplates) | .spec.replicas = 1 |
             (.spec.selector.matchLabels, .spec.template.metadata.labels) = {app: "web"} |
-            .spec.template.spec.volumes = [{name: "data", emptyDir: {}}]' | machine_exec m1 shoal apply -f -
+            .spec.template.spec.volumes = [{name: "data", emptyDir: {}}] | .spec.template.spec += '"{$(tolerate_silence 0)}" |
+        machine_exec m1 shoal apply -f -
     await_ready m1 3
     before=$(_pod_starts m1)
     manifests=$(machine_exec m1 shoal get statefulsets -o json | jq '.items |= map(del(.status) | .metadata |= {name})')

@@ -180,7 +180,7 @@ csi_step_a_new_agent_unmounts() {
 
 csi_step_expansion() {
     csi_claim own ReadWriteOnce
-    machine_exec m1 shoal apply -f - <<'YAML'
+    machine_exec m1 shoal apply -f - <<YAML
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: db}
@@ -190,6 +190,7 @@ spec:
     metadata: {labels: {app: db}}
     spec:
       terminationGracePeriodSeconds: 1
+      $(tolerate_silence 0)
       volumes: [{name: data, persistentVolumeClaim: {claimName: own}}]
       containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data, subPath: db}]}]
 YAML
