@@ -10,6 +10,8 @@
 #define RETRY_MAX_MS    5000u
 #define HEAL_DEAD_COUNT 2
 #define SEARCH_PAUSE_MS 500u
+/* How long after a death the smaller side of a partition retries dead members in every period. */
+#define EAGER_HEAL_MS 300000u
 /* Number of join attempts at one-second intervals. Later, seeds are retried as rarely as dead
  * members. */
 #define SEED_EAGER_TRIES 10u
@@ -48,6 +50,14 @@ static bool is_superseded(struct member_table *table, uint32_t slot)
            memcmp(live->address.ip, old->address.ip, sizeof(old->address.ip)) == 0;
 }
 
+/* Every partition has a side that is not the larger one. Only that side hurries, so that a large
+ * cluster does not flood the address of one dead member. */
+static bool heals_eagerly(const struct member_table *table)
+{
+    return table->roster.lost.count >= roster_live_count(&table->roster) &&
+           table->now_ms < table->death_ms + EAGER_HEAL_MS;
+}
+
 /* Returns true if this node or a member that is alive has the address. */
 static bool has_live_member(struct member_table *table, const struct address *address)
 {
@@ -69,7 +79,10 @@ static void greet_address(struct member_table *table, const struct address *addr
     struct buf *buf = send_begin(table);
     send_put_self(table, buf);
     send_message(table, 0, address, MEMBER_VIA_STREAM, buf, false, output);
-    table->search_due_ms = table->now_ms + SEARCH_PAUSE_MS;
+    /* Eager retries must not open more streams than the usual ones. */
+    table->search_due_ms =
+        table->now_ms +
+        (heals_eagerly(table) ? table->timing.heal_interval_ms / HEAL_DEAD_COUNT : SEARCH_PAUSE_MS);
 }
 
 /* Another member may now have the address of one that does not respond, which in turn may have a
@@ -186,12 +199,17 @@ void seeds_run(struct member_table *table, struct member_output *output)
 
 /* ---- Dead members */
 
-static void try_dead(struct member_table *table)
+static void try_dead(struct member_table *table, struct member_output *output)
 {
     for (int i = 0; i < HEAL_DEAD_COUNT; i++) {
         uint32_t slot = roster_random_lost(&table->roster, &table->prng);
-        if (slot != SLOT_NONE && entry_inquiry(roster_at(&table->roster, slot)) == NULL)
+        if (slot == SLOT_NONE)
+            return;
+        struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
+        if (inquiry == NULL)
             contact_open(table, slot, 0);
+        else if (inquiry->kind == INQUIRY_CONTACT && inquiry->step != CONTACT_START)
+            send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output); /* Its timeout may be long. */
     }
 }
 
@@ -214,18 +232,28 @@ protocol_ms_t heal_deadline(const struct member_table *table)
     bool alone = roster_live_count(&table->roster) <= 1;
     if (!alone && table->roster.lost.count == 0)
         return PROTOCOL_MS_NEVER;
+    const protocol_ms_t due_ms = heals_eagerly(table)
+                                     ? clock_earlier(table->eager_due_ms, table->heal_due_ms)
+                                     : table->heal_due_ms;
     /* Never return a past time, which `clock_enter` would mistake for a stall. */
-    return table->heal_due_ms > table->now_ms ? table->heal_due_ms : table->now_ms;
+    return due_ms > table->now_ms ? due_ms : table->now_ms;
 }
 
 void heal_run(struct member_table *table, struct member_output *output)
 {
+    if (table->now_ms < table->heal_due_ms) {
+        if (table->eager_due_ms <= table->now_ms && heals_eagerly(table)) {
+            table->eager_due_ms = table->now_ms + table->timing.period_ms;
+            try_dead(table, output);
+        }
+        return;
+    }
     table->heal_due_ms = table->now_ms + table->timing.heal_interval_ms;
     if (roster_live_count(&table->roster) > 1)
         try_seeds(table, output);
     else if (table->seed_due_ms == PROTOCOL_MS_NEVER)
         table->seed_due_ms = table->now_ms;
-    try_dead(table);
+    try_dead(table, output);
     if (++table->heal_count % REAP_EVERY_HEALS == 0)
         reap(table, output);
 }

@@ -182,8 +182,7 @@ void member_timer(struct member_table *table, struct instant now, struct member_
         unknown_node_run(table, output);
     if (table->relay_due_ms <= table->now_ms)
         relay_run(table, output);
-    if (table->heal_due_ms <= table->now_ms)
-        heal_run(table, output);
+    heal_run(table, output);
     if (table->seed_due_ms <= table->now_ms)
         seeds_run(table, output);
     if (table->round_due_ms <= table->now_ms)

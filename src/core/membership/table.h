@@ -17,6 +17,8 @@ typedef uint64_t protocol_ms_t;
 #define INDIRECT_MAX      3 /* Relays per indirect probe (k in SWIM 4.1). */
 #define RELAYS_MAX        64
 #define UNKNOWN_NODES_MAX 64
+/* The time between a death and the first eager retry (proto/gossip.md 5.2). */
+#define EAGER_PAUSE_PERIODS 4
 
 /* An inquiry is a liveness check in progress. Each member has at most one. */
 enum inquiry_kind {
@@ -147,7 +149,8 @@ struct member_table {
     protocol_ms_t search_due_ms; /* The earliest time for the next search for moved members. */
     protocol_ms_t seed_due_ms;
     uint32_t seed_tries_count;
-    protocol_ms_t heal_due_ms;
+    protocol_ms_t heal_due_ms, eager_due_ms;
+    protocol_ms_t death_ms; /* When a member was last declared dead. */
     uint32_t heal_count;
     size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */
 

@@ -344,6 +344,20 @@ START_TEST(test_partition_heals_by_itself)
 }
 END_TEST
 
+/* Fails without heals_eagerly(). */
+START_TEST(test_an_isolated_member_returns_within_three_seconds)
+{
+    for (uint64_t seed = 0; seed < 40; seed++) {
+        struct cluster *cluster = cluster_of_joined(2 + seed % 2, seed);
+        cluster_partition(cluster, 1);
+        cluster_run(cluster, 4000 + 900 * seed);
+        cluster_heal(cluster);
+        ck_assert_uint_le(cluster_wait_agreed(cluster, 20000), 2500);
+        cluster_free(cluster);
+    }
+}
+END_TEST
+
 /* The partition outlasts the retention of dead members, but the last 32 are always kept. Fails
  * without DEAD_KEPT_COUNT. */
 START_TEST(test_partition_longer_than_dead_memory_heals)
@@ -579,6 +593,7 @@ int main(void)
     tcase_add_test(tcase, test_half_isolated_accuser_evicts_no_member);
     tcase_add_test(tcase, test_lying_observer_evicts_no_member);
     tcase_add_test(tcase, test_partition_heals_by_itself);
+    tcase_add_test(tcase, test_an_isolated_member_returns_within_three_seconds);
     tcase_add_test(tcase, test_partition_longer_than_dead_memory_heals);
     tcase_add_test(tcase, test_full_restart_with_every_peer_down_at_the_first_try);
     tcase_add_test(tcase, test_unflushed_snapshot);
