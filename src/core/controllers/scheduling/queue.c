@@ -12,6 +12,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/attempts.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* How often the nodes of one workload's vacancies are looked up in a reconciliation. Consecutive
@@ -159,6 +160,10 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
         demand.priority > ctx->control->lowest_priority && !yielding_is_unused(workload);
     demand.traits.takes_idle = yielding_benefits(ctx->control, workload);
     demand.traits.may_preempt |= demand.traits.takes_idle;
+    /* While silence keeps the pod from preempting, its reservation would block other spares. */
+    if (demand.traits.may_preempt &&
+        !workload_has_reached(ctx, workload, wait_end_of_preemption(ctx->view, workload, ordinal)))
+        demand.traits.may_reserve = false;
     if (workload->is_gang)
         describe_gang(pass, &candidates->affinity, &demand);
     return place_account_add(workload->account, &demand);

@@ -201,6 +201,20 @@ START_TEST(a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes)
 }
 END_TEST
 
+START_TEST(a_spare_that_may_not_preempt_yet_blocks_no_other_spare)
+{
+    start(2);
+    apply("pods/default/p", "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {"
+                            "priorityClassName: system-cluster-critical, " WHOLE_NODE "}}");
+    const size_t home = runner_from(0);
+    apply_job(1, false, WHOLE_NODE);
+    apply_deployment(2, "containers: [{name: c, image: i, resources: {requests: {cpu: 10m}}}]");
+    cluster_kill(&c, home);
+    run_s(8);
+    EXPECT_PODS(5, 0);
+}
+END_TEST
+
 /* ---- Sides with fewer than half of the nodes */
 
 START_TEST(a_lost_switch_starts_and_stops_nothing)
@@ -326,6 +340,7 @@ int main(void)
     tcase_add_test(tcase, a_gang_survives_silence_until_a_rank_exits);
     tcase_add_loop_test(tcase, a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes, 2,
                         5);
+    tcase_add_test(tcase, a_spare_that_may_not_preempt_yet_blocks_no_other_spare);
     tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
     tcase_add_loop_test(tcase, the_survivors_of_a_mass_failure_heal_only_deployments, 0, 2);
     tcase_add_test(tcase, a_wait_starts_again_with_the_majority);
