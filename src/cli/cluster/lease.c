@@ -20,7 +20,7 @@ static const struct cli_option reset_options[] = {
      .help = "Confirm that the other voters are permanently lost, not partitioned"},
     {.name = "off-for-good",
      .value = "NODE,...",
-     .help = "Confirm that these voters never start again with their state"},
+     .help = "Confirm that these nodes never start again with their state"},
     {.name = NULL},
 };
 
@@ -148,8 +148,8 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
         error_set(&error, ERROR_INVALID,
                   "this makes the agent's node the only voter on leases. State known only "
                   "to the other voters is lost, and a holder may still rely on a lease "
-                  "they granted. Make sure that they are permanently down, wait for the "
-                  "longest lease to expire, then pass --voters-are-lost");
+                  "they granted. Make sure that they are permanently down, "
+                  "then pass --voters-are-lost");
         return cli_fail(cli, &error);
     }
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
@@ -182,12 +182,11 @@ const struct cli_command command_lease_reset = {
     .summary = "Take over after the permanent loss of most voters",
     .description =
         "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
-        "permanently lost, never during a partition. State known only to the lost voters is gone, "
-        "and\n"
-        "a holder may still rely on a lease they granted, so first wait for the longest lease.\n"
+        "permanently lost, never during a partition. State known only to them is gone.\n"
         "\n"
         "Lost voters that start without reaching this node grant leases again. If they are a\n"
-        "majority, you must therefore name them with --off-for-good.",
+        "majority, you must therefore name them with --off-for-good. For the first 10 minutes,\n"
+        "name every node that is down, because it may still rely on a lease that they granted.",
     .examples = "shoal lease reset --voters-are-lost --off-for-good=m1,m3",
     .options = reset_options,
     .remote = true,

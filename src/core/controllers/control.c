@@ -62,6 +62,7 @@ struct control *control_new(const struct control_config *config)
     TAILQ_INIT(&control->waiting);
     TAILQ_INIT(&control->queries);
     TAILQ_INIT(&control->leases);
+    control->releases_due_boot_ms = BOOT_MS_NEVER;
     control->replication = replication_new();
     attachments_init(&control->attachments);
     return control;
@@ -336,7 +337,7 @@ void control_run(struct control *control, const struct control_view *view,
     if (control->balance.members_changed)
         review_changed_nodes(control, view);
     balance_run(&ctx);
-    if (control->has_orphaned_leases)
+    if (control->releases_due_boot_ms <= view->now.boot_ms)
         leases_release_orphaned(&ctx);
     pods_status_flush(&ctx);
     control->run_bytes = 0;
@@ -345,8 +346,7 @@ void control_run(struct control *control, const struct control_view *view,
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
 {
     return control->run_bytes > 0 || control->capacity_freed || control->allocator_changed ||
-           control->has_orphaned_leases || control->balance.members_changed ||
-           control_deadline(control) <= now_boot_ms;
+           control->balance.members_changed || control_deadline(control) <= now_boot_ms;
 }
 
 boot_ms_t control_deadline(const struct control *control)
@@ -354,6 +354,7 @@ boot_ms_t control_deadline(const struct control *control)
     const struct control_workload *workload = workloads_next_due(control);
     boot_ms_t boot_ms = workload != NULL ? workload->due_boot_ms : BOOT_MS_NEVER;
     boot_ms = min_u64(boot_ms, tasks_deadline(&control->tasks));
+    boot_ms = min_u64(boot_ms, control->releases_due_boot_ms);
     boot_ms = min_u64(boot_ms, control->queue_due_boot_ms);
     boot_ms = min_u64(boot_ms, control->balance.due_boot_ms);
     boot_ms = min_u64(boot_ms, replication_deadline(control->replication));

@@ -99,7 +99,7 @@ struct control {
     /* ---- lifecycle/ */
     struct control_leases leases;
     struct lease_stops lease_stops;
-    bool has_orphaned_leases; /* Some lease may have lost its pod. */
+    boot_ms_t releases_due_boot_ms; /* When to release the leases that have lost their pods. */
 
     /* ---- reconcile/ */
     uint64_t reconciles_count;

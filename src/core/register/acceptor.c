@@ -81,7 +81,9 @@ static void promise(struct registers *registers, uint64_t to,
         promise.age_ms = wire.has_value ? registers->now.boot_ms - record->since_boot_ms : 0;
         sequence = max_u64(sequence, record->sequence);
     }
-    promise.is_extensible = register_pool_of(prepare->key) == REGISTER_POOL_SYSTEM;
+    /* In a joint roster, the old voters alone know of every extension (5.6). */
+    promise.is_extensible = register_pool_of(prepare->key) == REGISTER_POOL_SYSTEM &&
+                            register_roster_is_voter(&registers->roster, registers->config.node);
     if (promise.is_extensible)
         promise.extended_age_ms = record_extended_age_ms(registers, record);
     wire_put_register_promise(&payload, &promise);
@@ -151,6 +153,18 @@ static void confirm(struct registers *registers, uint64_t to,
                         max_u64(sequence, registers->roster_sequence), &payload);
 }
 
+/* Takes over the age of a copied value, so that a change of the voters prolongs no lease (5.6). A
+ * node that has restarted in this epoch may have forgotten an extension that followed the copy. */
+static void inherit_age(struct registers *registers, struct record *record, uint64_t age_ms)
+{
+    const boot_ms_t then_boot_ms = registers->now.boot_ms - min_u64(age_ms, registers->now.boot_ms);
+    if (age_ms == 0 || registers->stats.rosters == 0)
+        return;
+    record->since_boot_ms = min_u64(record->since_boot_ms, then_boot_ms);
+    record->extended_boot_ms = max_u64(record->extended_boot_ms, then_boot_ms);
+    record->copied_epoch = registers->roster.epoch;
+}
+
 void acceptor_accept(struct registers *registers, uint64_t from,
                      const struct wire_register_accept *accept)
 {
@@ -182,6 +196,7 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     /* Accepting the same value at a new ballot does not reset its age. */
     if (!is_same_value(registers, record, &accept->value))
         record->since_boot_ms = registers->now.boot_ms;
+    inherit_age(registers, record, accept->age_ms);
     record->accepted = ballot;
     record_set_value(record, &accept->value);
     record_persist(registers, record);

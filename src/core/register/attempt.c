@@ -8,6 +8,7 @@
 bool attempt_reads_first(const struct operation *operation)
 {
     bool has_condition = operation->verb == REGISTER_ACQUIRE || operation->verb == VERB_EXPIRE ||
+                         operation->joins ||
                          (operation->verb == REGISTER_WRITE && operation->check_sequence);
     return operation->verb == REGISTER_READ ||
            (has_condition && !operation->preserves_lease && operation->is_extensible);
@@ -22,7 +23,8 @@ enum wire_register_intent attempt_intent(const struct operation *operation)
 
 bool attempt_must_contend(const struct operation *operation, const struct wire_register_value *seen)
 {
-    return attempt_reads_first(operation) && !change_joins_holder(operation, seen);
+    return attempt_reads_first(operation) &&
+           (operation->verb == REGISTER_RELEASE || !change_joins_holder(operation, seen));
 }
 
 const struct wire_register_value *attempt_best_value(struct registers *registers,

@@ -1,4 +1,7 @@
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "src/core/register/register_internal.h"
 
@@ -35,10 +38,6 @@ static enum change acquire(const struct operation *operation,
     bool same = old != NULL && bytes_equal(old->holder, operation->holder);
     if (!free && !same)
         return CHANGE_CONFLICT;
-    const struct ballot known = ballot_of_known(&operation->known);
-    if (change_joins_holder(operation, seen) && !operation->uncertain &&
-        ballot_compare(&operation->best, &known) > 0)
-        return CHANGE_NOTHING;
     if (old != NULL && operation->ballot.counter <= old->token)
         return CHANGE_BALLOT;
     *lease =
@@ -49,11 +48,68 @@ static enum change acquire(const struct operation *operation,
                             .acquired_wall_ms = wall_ms,
                             .renewed_wall_ms = wall_ms};
     /* Never shorten the lease. If this response is lost, the holder still relies on the old
-     * duration. */
-    if (!free && old->duration_ms > lease->duration_ms)
+     * duration. After a join, it may even extend an expired lease by that duration. */
+    if ((!free || change_joins_holder(operation, seen)) && old->duration_ms > lease->duration_ms)
         lease->duration_ms = old->duration_ms;
     return CHANGE_WRITE;
 }
+
+/* ---- Joined leases, whose body lists the nodes that rely on them (proto/registers.md 5.7) */
+
+#define NODE_BYTES 8
+
+/* Returns the offset of `node` in the list, or else the size of the list. */
+static size_t find_user(struct bytes users, uint64_t node)
+{
+    for (size_t at = 0; at + NODE_BYTES <= users.size_bytes; at += NODE_BYTES)
+        if (load_be(users.data + at, NODE_BYTES) == node)
+            return at;
+    return users.size_bytes;
+}
+
+/* A full list stands for all nodes, and so never shrinks. */
+static bool lists_everyone(struct bytes users)
+{
+    return users.size_bytes + NODE_BYTES > REGISTER_BODY_BYTES_MAX;
+}
+
+static enum change join_lease(struct operation *operation, const struct wire_register_value *seen,
+                              uint64_t age_ms, wall_ms_t wall_ms, struct wire_register_value *value)
+{
+    const struct ballot known = ballot_of_known(&operation->known);
+    const struct bytes users =
+        change_joins_holder(operation, seen) ? seen->body : (struct bytes){operation->users, 0};
+    value->body = users;
+    if (!lists_everyone(users) && find_user(users, value->writer) == users.size_bytes) {
+        if (users.size_bytes > 0)
+            memcpy(operation->users, users.data, users.size_bytes);
+        store_be(operation->users + users.size_bytes, value->writer, NODE_BYTES);
+        value->body = (struct bytes){operation->users, users.size_bytes + NODE_BYTES};
+    } else if (seen->lease.duration_ms >= operation->duration_ms && !operation->uncertain &&
+               ballot_compare(&operation->best, &known) > 0) {
+        return CHANGE_NOTHING;
+    }
+    return acquire(operation, seen, age_ms, wall_ms, &value->lease);
+}
+
+static enum change leave_lease(struct operation *operation, const struct wire_register_value *seen,
+                               struct wire_register_value *value)
+{
+    if (!change_joins_holder(operation, seen))
+        return CHANGE_CONFLICT;
+    const struct bytes users = seen->body;
+    const size_t at = find_user(users, value->writer);
+    if (at == users.size_bytes || lists_everyone(users))
+        return CHANGE_NOTHING;
+    value->body = (struct bytes){operation->users, users.size_bytes - NODE_BYTES};
+    memcpy(operation->users, users.data, at);
+    memcpy(operation->users + at, users.data + at + NODE_BYTES, value->body.size_bytes - at);
+    value->lease = seen->lease;
+    value->lease.released = value->body.size_bytes == 0;
+    return CHANGE_WRITE;
+}
+
+/* ---- Other changes */
 
 static enum change with_token(const struct operation *operation,
                               const struct wire_register_value *seen, wall_ms_t wall_ms,
@@ -128,9 +184,8 @@ static enum change delete_value(const struct operation *operation,
 }
 
 /* `seen` must not be a tombstone. */
-static enum change change_value(const struct operation *operation,
-                                const struct wire_register_value *seen, uint64_t age_ms,
-                                uint64_t writer, wall_ms_t wall_ms,
+static enum change change_value(struct operation *operation, const struct wire_register_value *seen,
+                                uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                                 struct wire_register_value *ret_value)
 {
     struct wire_register_value value = {.sequence = seen == NULL ? 1 : seen->sequence + 1,
@@ -153,7 +208,8 @@ static enum change change_value(const struct operation *operation,
         break;
     case REGISTER_ACQUIRE:
         value.has_lease = true;
-        change = acquire(operation, seen, age_ms, wall_ms, &value.lease);
+        change = operation->joins ? join_lease(operation, seen, age_ms, wall_ms, &value)
+                                  : acquire(operation, seen, age_ms, wall_ms, &value.lease);
         break;
     case REGISTER_REPLACE:
         value.has_lease = true;
@@ -164,7 +220,8 @@ static enum change change_value(const struct operation *operation,
     case REGISTER_RELEASE:
         value.has_lease = true;
         value.body = seen == NULL ? value.body : seen->body;
-        change = with_token(operation, seen, wall_ms, &value.lease);
+        change = operation->joins ? leave_lease(operation, seen, &value)
+                                  : with_token(operation, seen, wall_ms, &value.lease);
         break;
     case REGISTER_DELETE:
     case VERB_EXPIRE:
@@ -184,7 +241,7 @@ static enum change change_value(const struct operation *operation,
     return change;
 }
 
-enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
+enum change change_decide(struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                           struct wire_register_value *ret_value)
 {

@@ -94,12 +94,18 @@ static bool is_obsolete(struct registers *registers, struct bytes key,
     return output->is_obsolete(output->context, &idle);
 }
 
+/* A holder that has not extended its lease for this long is not competing with the collector. */
+#define EXTENDING_MS 15000
+
 /* Returns true if a lease is being extended, or an operation may be under way. On slow disks, a
  * collector that kept competing with it would keep it from ever finishing. */
 static bool is_busy(const struct registers *registers, const struct record *record)
 {
-    return record->sequence > registers->persisted_sequence ||
-           registers->now.boot_ms < record->extended_until_boot_ms ||
+    /* A record without a value exists only to remember the extension, until that has expired. */
+    const bool is_extended = registers->now.boot_ms < record->extended_until_boot_ms &&
+                             (record->value_bytes == 0 ||
+                              registers->now.boot_ms < record->extended_boot_ms + EXTENDING_MS);
+    return record->sequence > registers->persisted_sequence || is_extended ||
            (ballot_compare(&record->promised, &record->accepted) != 0 &&
             registers->now.boot_ms < record->promised_boot_ms + REGISTER_SLOW_MS_MAX);
 }

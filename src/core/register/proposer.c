@@ -11,6 +11,9 @@
 #include "base/state_table.h"
 #include "src/core/register/register_internal.h"
 
+/* A lower age is not worth a write, which would compete with the lease's holder. */
+#define COPIED_AGE_MS_MIN 2000
+
 /* An attempt can start over at any time, but only promises lead to the accept phase (3.3). */
 #define NEXT_ATTEMPT                                                                               \
     (STATE_BIT(PHASE_WAITING) | STATE_BIT(PHASE_READING) | STATE_BIT(PHASE_PREPARING))
@@ -90,6 +93,15 @@ void operation_finish(struct registers *registers, struct operation *operation,
 
 /* ---- Sending requests */
 
+/* Returns the age that a copy passes on to the new voters, or 0 (5.6). */
+static uint64_t copied_age_ms(const struct operation *operation)
+{
+    return operation->verb == VERB_COPY && operation->is_extensible &&
+                   operation->age_ms >= COPIED_AGE_MS_MIN
+               ? operation->age_ms
+               : 0;
+}
+
 void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
                     bool with_roster)
 {
@@ -108,6 +120,7 @@ void operation_send(struct registers *registers, struct operation *operation, ui
         struct wire_register_accept accept = {.operation = operation->id,
                                               .epoch = operation->epoch,
                                               .key = operation->key,
+                                              .age_ms = copied_age_ms(operation),
                                               .ballot = ballot_to_wire(&operation->ballot)};
         struct bytes value = {.data = operation->value, .size_bytes = operation->value_bytes};
         ASSERT(wire_register_value_decode(value, &registers->arena, &accept.value) == WIRE_OK);
@@ -307,8 +320,9 @@ static void decide(struct registers *registers, struct operation *operation)
             write_value(registers, operation, &value, seen != NULL ? seen->sequence : 0);
         return;
     case CHANGE_NOTHING:
-        if (operation->verb == VERB_COLLECT && seen != NULL)
-            /* Write the value again, so that freeing it raises the floor to this ballot. */
+        /* A collection writes the value again, so that freeing it raises the floor to this ballot.
+         */
+        if (seen != NULL && (operation->verb == VERB_COLLECT || copied_age_ms(operation) != 0))
             accept_value(registers, operation, REGISTER_DONE);
         else
             report_value(registers, operation, REGISTER_DONE);

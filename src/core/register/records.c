@@ -100,8 +100,10 @@ struct wire_register_record record_to_wire(const struct record *record, struct w
 
 uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record)
 {
-    return registers->now.boot_ms -
-           max_u64(registers->roster_boot_ms, record != NULL ? record->extended_boot_ms : 0);
+    const bool is_copied = record != NULL && record->copied_epoch != 0 &&
+                           record->copied_epoch >= registers->roster.copied;
+    return registers->now.boot_ms - max_u64(is_copied ? 0 : registers->roster_boot_ms,
+                                            record != NULL ? record->extended_boot_ms : 0);
 }
 
 void records_free(struct registers *registers)

@@ -90,6 +90,7 @@ struct record {
     /* Extensions (proto/registers.md 5.5). Only `contended` is on disk. */
     struct ballot contended; /* No higher ballot that may end a lease has been promised. */
     boot_ms_t extended_boot_ms, extended_until_boot_ms;
+    uint64_t copied_epoch; /* `extended_boot_ms` covers all voters of the epochs before this one. */
 };
 RB_HEAD(records, record);
 
@@ -161,6 +162,7 @@ struct operation {
     /* The value accepted at ballot `best`; later, the value to propose. */
     uint8_t value[VALUE_BYTES_MAX];
     size_t value_bytes;
+    uint8_t users[REGISTER_BODY_BYTES_MAX]; /* Space for the next body of a joined lease. */
     uint64_t age_ms;
     uint64_t extended_age_ms; /* The least that an acceptor reported; UINT64_MAX if none did. */
     enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
@@ -205,7 +207,7 @@ struct registers {
     bool roster_notified; /* `roster_changed` has been called for this roster. */
     bool roster_foreign;
     boot_ms_t start_boot_ms;
-    /* When this node started or last changed its roster. It knows no extension from before. */
+    /* When this node started or the voters last changed. It may have missed earlier extensions. */
     boot_ms_t roster_boot_ms;
     boot_ms_t query_due_boot_ms;
 
@@ -293,7 +295,7 @@ enum change {
 /* Returns true if the operation `joins`, and its holder has the lease in `seen`. */
 bool change_joins_holder(const struct operation *operation, const struct wire_register_value *seen);
 /* Computes the change. `seen` is the current value, which may be a tombstone or NULL. */
-enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
+enum change change_decide(struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                           struct wire_register_value *ret_value);
 

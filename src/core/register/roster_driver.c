@@ -74,6 +74,8 @@ static void enter_roster(struct registers *registers, const struct register_rost
     register_roster_validate(roster);
     registers->roster_foreign =
         registers->roster_foreign || (registers->roster.origin != 0 && first);
+    if (has_stale_records(registers, roster) || roster->copied != registers->roster.copied)
+        registers->roster_boot_ms = registers->now.boot_ms;
     registers->roster = *roster;
     registers->roster_notified = false;
     registers->stats.rosters++;
@@ -85,7 +87,6 @@ static void enter_roster(struct registers *registers, const struct register_rost
         roster_notify(registers);
     if (concerned)
         records_erase(registers, true);
-    registers->roster_boot_ms = registers->now.boot_ms;
     proposer_restart(registers);
     driver_clear(&registers->driver);
     if (registers->started)
@@ -130,6 +131,9 @@ void roster_reset(struct registers *registers)
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;
+    for (struct record *record = acceptor_after(registers, (struct bytes){.data = NULL});
+         record != NULL; record = acceptor_next(record))
+        record->copied_epoch = 0; /* The lost voters may have extended any lease. */
     /* Raise the ballot floor, because the lost voters may have used higher ballots. */
     records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);

@@ -83,6 +83,7 @@ struct control_view control_view_between_steps(const struct core *core)
         .lacks_assignments = core->side.lacks_assignments,
         .side_since_boot_ms = core->side.since_boot_ms,
         .voters_count = registers_roster(core->registers)->voters_count,
+        .is_alone = strong_is_alone(core),
         .voter_lineage = strong_voter_lineage(core),
         .disk_requested = core->persist_sequence,
         .disk_reached = core->persisted_sequence,

@@ -9,6 +9,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "model/object/volume_policy.h"
 #include "model/units/timestamp.h"
 #include "src/model/encoding/json/json.h"
 
@@ -87,6 +88,7 @@ json_t *model_replication_encode(const struct model_replication *replication)
         replication->fails_over ? "automatic" : "manual", "group",
         format_id(replication->group, group), "nodes", nodes));
     put_message(json, "problem", replication->problem);
+    put_nonzero(json, "failoverSeconds", replication->failover_ms / 1000);
     put_nonzero(json, "idle", replication->idle_id);
     return json;
 }
@@ -165,6 +167,7 @@ bool model_replication_decode(const struct kube_volume_replication_spec *spec,
         .replicas = (uint32_t)spec->replicas,
         .interval_ms = (uint32_t)spec->interval_ms,
         .fails_over = string_equal(spec->failover, "automatic"),
+        .failover_ms = model_lease_ms(spec->failover_seconds),
         .group = parse_id(spec->group),
         .idle_id = (uint32_t)spec->idle,
     };

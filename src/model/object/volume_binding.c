@@ -12,6 +12,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
+#include "model/object/volume_policy.h"
 #include "model/units/quantity.h"
 #include "src/model/encoding/json/json.h"
 
@@ -109,7 +110,7 @@ json_t *model_binding_encode(const struct model_binding *binding)
     if (binding->promoting)
         json_object_set_new(json, "promoting", json_true());
     if (binding->leased)
-        json_object_set_new(json, "leased", json_true());
+        json_object_set_new(json, "lease", json_integer(binding->lease_ms / 1000));
     if (binding->anywhere)
         json_object_set_new(json, "anywhere", json_true());
     if (binding->is_external)
@@ -136,7 +137,8 @@ bool model_binding_decode(const struct kube_volume_binding_spec *spec,
     ret_binding->restored_epoch = (uint32_t)spec->restored;
     ret_binding->promoting = spec->promoting;
     ret_binding->is_external = spec->external;
-    ret_binding->leased = spec->leased;
+    ret_binding->leased = spec->lease != 0;
+    ret_binding->lease_ms = model_lease_ms(spec->lease);
     if (!parse_node(spec->moved_from, &ret_binding->moved_from) ||
         !parse_node(spec->moved_digest, &ret_binding->moved_digest))
         ret_binding->moved_from = ret_binding->moved_digest = 0;

@@ -70,6 +70,12 @@ static int parse_failover(const char *text, struct model_volume_policy *policy, 
     return parse_choice(text, "automatic", "manual", &policy->fails_over, error);
 }
 
+static int parse_failover_seconds(const char *text, struct model_volume_policy *policy,
+                                  struct error *error)
+{
+    return parse_count(text, MODEL_LEASE_S_MIN, MODEL_LEASE_S_MAX, &policy->failover_s, error);
+}
+
 static int parse_failover_limit(const char *text, uint64_t *ret_ms, struct error *error)
 {
     uint64_t ms = 0;
@@ -152,6 +158,7 @@ static const struct setting {
     {MODEL_VOLUME_REPLICAS, parse_replicas},
     {MODEL_VOLUME_REPLICATION_INTERVAL, parse_interval},
     {MODEL_VOLUME_FAILOVER, parse_failover},
+    {MODEL_VOLUME_FAILOVER_SECONDS, parse_failover_seconds},
     {MODEL_VOLUME_SNAPSHOT_SCHEDULE, parse_schedule},
     {MODEL_VOLUME_SNAPSHOT_KEEP, parse_keep},
     {MODEL_VOLUME_SNAPSHOT_FREEZE, parse_freeze},
@@ -180,6 +187,13 @@ size_t model_check_volume_policy(struct model_checker *checker, const json_t *ma
 }
 
 /* ---- Decoding */
+
+uint32_t model_lease_ms(int64_t seconds)
+{
+    return 1000 * (seconds < MODEL_LEASE_S_MIN   ? MODEL_LEASE_S_MIN
+                   : seconds > MODEL_LEASE_S_MAX ? MODEL_LEASE_S_MAX
+                                                 : (uint32_t)seconds);
+}
 
 bool model_claim_class_key(const struct kube_persistent_volume_claim *claim,
                            char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])

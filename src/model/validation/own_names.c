@@ -343,6 +343,11 @@ const struct model_own_name model_own_names[] = {
      "The age that a replica should not exceed. The default is 1m.", TEXT},
     {MODEL_VOLUME_FAILOVER, &volumes,
      "How a replica is promoted: manual (the default) or automatic.", TEXT},
+    {MODEL_VOLUME_FAILOVER_SECONDS, &volumes,
+     "How long the volume's node may be silent before an automatic failover, from 15 to 600. The "
+     "default is 60. A longer delay survives longer outages, but a failover comes later and can "
+     "lose more writes.",
+     TEXT},
     {MODEL_VOLUME_FAILOVER_MAX_AGE, &volumes,
      "The oldest replica that is promoted automatically. The default is three intervals.", TEXT},
     {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, &volumes,

@@ -16,8 +16,6 @@
 #define HANG_MS 20000
 /* A move's last copy fails if its source is unreachable or unwilling for this long. */
 #define SOURCE_WAIT_MS 10000
-/* Pods run for up to this long after the last renewal of a lease. */
-#define LAST_LEASE_MS 15000
 /* A request for a failover, and the takeover of the rest of its group, end within this time. */
 #define REQUEST_LASTS_MS 90000
 
@@ -214,7 +212,9 @@ static uint64_t uncertainty_ms(struct sim *sim, const struct sim_node *node, siz
 static void check_loss(struct sim *sim, const struct sim_node *node, size_t volume)
 {
     const struct sim_copies *copies = replica_disks_copies(sim, node, volume);
-    struct model_binding other;
+    /* Pods keep writing until their lease ends. */
+    struct model_binding other, own = {.lease_ms = REPLICAS_DELAY_S_MAX * 1000};
+    (void)replica_disks_binding(node, volume, &own);
     bool follows = volume == 1 || (volume == 0 && replica_disks_binding(node, 1, &other) &&
                                    other.node == node->node_id && !other.promoting);
     bool is_requested =
@@ -222,7 +222,7 @@ static void check_loss(struct sim *sim, const struct sim_node *node, size_t volu
         copies->instant_wall_ms < SIM_EPOCH_WALL_MS + copies->requested_ms + REQUEST_LASTS_MS;
     if (!follows && !is_requested &&
         lost_ms(sim, node, volume) >
-            REPLICAS_AGE_MS_MAX + LAST_LEASE_MS + uncertainty_ms(sim, node, volume))
+            REPLICAS_AGE_MS_MAX + own.lease_ms + uncertainty_ms(sim, node, volume))
         sim_break(sim, "invariant 144: m%u promotes a replica of %s that lacks %u s of writes",
                   node->index, replicas_claim_keys[volume],
                   (unsigned)(lost_ms(sim, node, volume) / 1000));

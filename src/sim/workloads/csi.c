@@ -13,8 +13,7 @@
 #include "model/object/volume_attachment.h"
 
 #define CSI_SETTLE_MS (120000 + SIM_BACK_OFF_MS_MAX)
-/* Enough for the sidecars to elect another leader, and for the pod to start elsewhere. */
-#define CSI_OUTAGE_MS 50000
+#define CSI_RESET_MS  25000 /* The end of an outage, after a register is lost. */
 #define CSI_NODES_MAX 64
 
 /* Only the volume's lease protects those of the Deployments. */
@@ -32,6 +31,19 @@ static const struct csi_volume csi_volumes[CSI_VOLUMES_COUNT] = {
 /* A second PersistentVolume for the storage of "e", which claims that nodes can share it. */
 static const struct csi_volume csi_alias = {"g", "deployments.apps/default/g", .is_shared = true};
 
+/* In every tenth run, leases grow with their pods' ages. In the others they are as short as
+ * possible. */
+static bool has_default_lease(const struct sim *sim)
+{
+    return sim->options.seed % 10 == 7;
+}
+
+/* Enough for the sidecars to elect another leader, and for the pod to start elsewhere. */
+static uint64_t csi_outage_ms(const struct sim *sim)
+{
+    return has_default_lease(sim) ? 335000 : 50000;
+}
+
 static void write_workload(struct csi *csi, const struct csi_volume *volume)
 {
     struct sim_node *node = users_pick(csi->sim);
@@ -45,6 +57,9 @@ static void write_workload(struct csi *csi, const struct csi_volume *volume)
         "containers: [{name: c, image: 'i:%u'}]",
         is_set ? "StatefulSet" : "Deployment", name, volume->is_shared ? 2 : 1, name, name,
         ++csi->sim->pvc_users_count);
+    if (!has_default_lease(csi->sim))
+        buf_append_text(&text, ", tolerations: [{key: node.kubernetes.io/unreachable, operator: "
+                               "Exists, effect: NoExecute, tolerationSeconds: 0}]");
     if (is_set)
         buf_append_text(&text,
                         "}}, volumeClaimTemplates: [{metadata: {name: v}, spec: {accessModes: "
@@ -256,7 +271,7 @@ static bool check_mishap(struct csi *csi, enum csi_mishap mishap, const struct c
     csi->hides_attachment = mishap == CSI_HIDDEN_ATTACHMENT;
     if (csi->hides_attachment) /* The pod's successor needs a new VolumeAttachment. */
         write_workload(csi, volume);
-    if (!csi_run_for(csi, CSI_OUTAGE_MS) ||
+    if (!csi_run_for(csi, csi_outage_ms(sim)) ||
         !await_csi(csi, movable_pods_run, "a pod does not move to another node with its volume"))
         return false;
     csi->hides_attachment = false;
@@ -278,12 +293,12 @@ static bool check_lost_register(struct csi *csi, const struct csi_volume *volume
     model_volume_id(typed, id);
     TEXT_FORMAT(key, "volume//csi:%s", id);
     node_kill_agent(sim, node);
-    if (!csi_run_for(csi, CSI_OUTAGE_MS / 2))
+    if (!csi_run_for(csi, csi_outage_ms(sim) - CSI_RESET_MS))
         return false;
     sim_trace(sim, "the register of %s is lost", volume->claim);
     request_send(sim, &sim->nodes[node->index == 0],
                  (struct core_request){.verb = CORE_REGISTER, .key = key, .strong = &deletion});
-    return csi_run_for(csi, CSI_OUTAGE_MS / 2) && bring_back(csi, node);
+    return csi_run_for(csi, CSI_RESET_MS) && bring_back(csi, node);
 }
 
 static bool has_struck(struct csi *csi)
@@ -299,12 +314,12 @@ static bool check_removal(struct csi *csi, const struct csi_volume *volume)
     struct sim_node *node = user_of(csi, volume);
     char name[48];
     request_delete(sim, node, volume->workload_key);
-    if (!csi_run_for(csi, CSI_OUTAGE_MS))
+    if (!csi_run_for(csi, csi_outage_ms(sim)))
         return false;
     csi->fatal_mount = volume;
     write_workload(csi, volume);
     if (!await_csi(csi, has_struck, "a pod does not get its volume") ||
-        !csi_run_for(csi, CSI_OUTAGE_MS))
+        !csi_run_for(csi, csi_outage_ms(sim)))
         return false;
     for (node = sim->nodes; node->powered;)
         node++;

@@ -60,13 +60,16 @@ void replicas_boot_later(struct sim *sim, const struct sim_node *node, uint64_t 
 void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
                           bool automatic)
 {
-    char settings[200] = "", text[512];
+    char settings[256] = "", text[512];
     if (volume % 2 == 0)
         TEXT_FORMAT(settings,
                     "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
                     "\"shoal.dev/replication-interval\":\"20s\","
+                    "\"shoal.dev/failover-seconds\":\"%u\","
                     "\"shoal.dev/failover-outage-delay\":\"%ds\"",
-                    replicas, automatic ? "automatic" : "manual", REPLICAS_OUTAGE_DELAY_MS / 1000);
+                    replicas, automatic ? "automatic" : "manual",
+                    REPLICAS_DELAY_S + sim->replicas->extra_delay_s,
+                    REPLICAS_OUTAGE_DELAY_MS / 1000);
     TEXT_FORMAT(text,
                 "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
                 "\"name\":\"%s\",\"annotations\":{%s}},\"spec\":{\"accessModes\":["
@@ -212,6 +215,7 @@ static void act(struct sim *sim, bool administers)
         sim->replicas->nodes[node->index].full_until_ms = sim->now_ms + prng_below(prng, 120000);
     } else if (choice >= 7 && choice < 12 && responds) {
         uint32_t replicas = prng_below(prng, 4) == 0 ? 2 : 1;
+        sim->replicas->extra_delay_s = choice < 10 ? 0 : REPLICAS_DELAY_S_MAX - REPLICAS_DELAY_S;
         replicas_apply_claim(sim, node, volume, replicas, prng_below(prng, 3) > 0);
     } else if (choice == 12 && prng_below(prng, 2) == 0) {
         sim_trace(sim, "volumes cannot be captured");
@@ -242,6 +246,7 @@ static void run_faults(struct sim *sim)
                 sim->side[i] = 1;
     }
     faults_end(sim);
+    sim->replicas->extra_delay_s = 0;
     sim->replicas->is_calm = true;
     sim->replicas->captures_fail_until_ms = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
@@ -311,6 +316,38 @@ static bool check_failover(struct sim *sim)
         sim_break(sim, "invariant 53: m%u did not have the newest replica", successor->index);
     replicas_boot_later(sim, writer, 1000);
     return replicas_run_for(sim, 10000) && replicas_await_protection(sim);
+}
+
+static bool set_delay(struct sim *sim, uint32_t delay_s)
+{
+    sim->replicas->extra_delay_s = delay_s - REPLICAS_DELAY_S;
+    for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
+        replicas_apply_claim(sim, &sim->nodes[0], volume, 2, true);
+    return replicas_run_for(sim, 20000);
+}
+
+/* A longer delay outlasts a partition of 45 s, and an edit during the next one does not end it. */
+static bool check_delay(struct sim *sim)
+{
+    if (!set_delay(sim, REPLICAS_DELAY_S_MAX))
+        return false;
+    const struct sim_node *writer = replica_disks_writer(sim, 2);
+    for (int round = 0; round < 2; round++) {
+        fault_heal(sim);
+        (void)replicas_run_for(sim, 30000);
+        sim->side[writer->index] = 1;
+        sim->replicas->extra_delay_s = 0;
+        if (round == 1)
+            replicas_apply_claim(sim, &sim->nodes[writer->index == 0], 2, 2, true);
+        if (replicas_run_for(sim, 45000) && replica_disks_writer(sim, 2) != writer)
+            sim_break(sim, "invariant 53: a pod stops long before its volume may fail over");
+    }
+    if (replicas_run_for(sim, REPLICAS_FAILOVER_MS_MAX) &&
+        (!all_run(sim) || replica_disks_writer(sim, 2) == writer))
+        sim_break(sim, "invariant 53: the volume does not fail over after its delay");
+    fault_heal(sim);
+    return replicas_run_for(sim, 15000) && set_delay(sim, REPLICAS_DELAY_S) &&
+           replicas_await_protection(sim);
 }
 
 static bool has_stopped(struct sim *sim)
@@ -405,6 +442,7 @@ static void settle(struct sim *sim)
         moves_check(sim) && replicas_run_for(sim, 20000) &&
         replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
                        "invariant 54: the volumes do not get their pods and replicas back");
+    checks = checks && (sim->options.nodes < 3 || check_delay(sim));
     for (int i = 0; i < FAILOVERS_COUNT && checks && sim->options.nodes >= 3; i++)
         checks = check_failover(sim);
     if (checks && sim->options.nodes >= 3 && check_old_replica(sim) && check_unfinished_drain(sim))

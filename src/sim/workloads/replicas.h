@@ -17,7 +17,10 @@
 /* The default of shoal.dev/failover-max-age for the interval of 20 s. */
 #define REPLICAS_AGE_MS_MAX      60000
 #define REPLICAS_OUTAGE_DELAY_MS 60000
-/* An automatic failover takes at most this long. */
+/* The failover delay. Users raise it up to the maximum and lower it again during the faults. */
+#define REPLICAS_DELAY_S     15
+#define REPLICAS_DELAY_S_MAX 60
+/* An automatic failover with the shortest delay takes at most this long. */
 #define REPLICAS_FAILOVER_MS_MAX 25000
 extern const char *const replicas_claim_keys[REPLICAS_VOLUMES_COUNT];
 
@@ -86,7 +89,8 @@ struct sim_replicas {
     uint32_t withheld_count;                         /* Events that said so. */
     uint32_t reports_counts[REPLICAS_VOLUMES_COUNT]; /* FailedOver Events. */
     uint64_t clock_error_ms;                         /* The largest that any node has had. */
-    bool is_calm;                                    /* Tasks finish quickly. */
+    uint32_t extra_delay_s; /* Added to REPLICAS_DELAY_S when a PVC is applied. */
+    bool is_calm;           /* Tasks finish quickly. */
 };
 
 /* ---- replicas.c */

@@ -23,7 +23,7 @@ def await_protection(cluster, count):
 
 def protect(cluster, count):
     cluster.must('annotate', '--overwrite', 'pvc', 'data', f'shoal.dev/replicas={count}', 'shoal.dev/replication-interval=10s',
-                 'shoal.dev/failover=automatic', 'shoal.dev/failover-max-age=1h')
+                 'shoal.dev/failover=automatic', 'shoal.dev/failover-seconds=15', 'shoal.dev/failover-max-age=1h')
     await_protection(cluster, count)
 
 

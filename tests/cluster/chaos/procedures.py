@@ -234,7 +234,7 @@ def replicate(cluster, random):
     count, failover = random.choice((0, 1, 1, 2, 2)), random.choice(('manual', 'automatic'))
     _attempt(cluster, random.choice(cluster.running()), 'annotate', '--overwrite', 'pvc', 'data',
              f'shoal.dev/replicas={count}', 'shoal.dev/replication-interval=5s',
-             f'shoal.dev/failover={failover if count else "manual"}')
+             f'shoal.dev/failover={failover if count else "manual"}', 'shoal.dev/failover-seconds=15')
 
 
 def fail_over(cluster, random):

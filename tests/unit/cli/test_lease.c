@@ -71,7 +71,7 @@ START_TEST(reset_requires_confirmation)
 {
     struct fake_run run = FAKE_RUN_ALONE("lease", "reset");
     ck_assert_int_eq(run.code, 1);
-    ck_assert_ptr_nonnull(strstr(run.err, "wait for the longest lease"));
+    ck_assert_ptr_nonnull(strstr(run.err, "may still rely on a lease"));
     fake_run_fini(&run);
     static const struct fake_exchange script[] = {
         {.request = "POST /shoal/v1/roster/reset?voters-are-lost=true",

@@ -101,6 +101,7 @@ static const char *const invalid[][2] = {
     {CLAIM("\"shoal.dev/replicas\":\"5\""), "from 0 to 4"},
     {CLAIM("\"shoal.dev/replication-interval\":\"1s\""), "from 5s to 7d"},
     {CLAIM("\"shoal.dev/failover-max-age\":\"0s\""), "from 5s to 365d"},
+    {CLAIM("\"shoal.dev/failover-seconds\":\"14\""), "from 15 to 600"},
     {CLAIM("\"shoal.dev/failover\":\"true\""), "\"automatic\" or \"manual\""},
     {CLAIM("\"shoal.dev/snapshot-schedule\":\"often\""), "snapshot-schedule"},
     {CLAIM("\"shoal.dev/snapshot-keep\":\"1001\""), "from 0 to 1000"},

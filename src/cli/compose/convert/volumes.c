@@ -212,6 +212,9 @@ static void mount_named(struct service *service, const char *key, const struct m
     put(annotations, MODEL_VOLUME_REPLICATION_INTERVAL,
         json_incref(json_object_get(extension, "replication_interval")));
     put(annotations, MODEL_VOLUME_FAILOVER, json_incref(json_object_get(extension, "failover")));
+    if (has_key(extension, "failover_seconds"))
+        put(annotations, MODEL_VOLUME_FAILOVER_SECONDS,
+            json_sprintf("%lld", (long long)field_number(extension, "failover_seconds", 0)));
     volumes_add_storage(service,
                         (struct manifest){.name = name,
                                           .origin = has_key(volume, "external") ? NULL : key,

@@ -40,6 +40,7 @@ static const struct spec_field network[] = {
 
 static const struct spec_field volume_extension[] = {
     {IS("failover", TEXT, 0), .choices = "manual|automatic", HONORED(NULL, "how a replica is promoted: `manual` (the default) or `automatic`")},
+    {IS("failover_seconds", INTEGER, 0), HONORED(NULL, "the silence before an automatic failover, from 15 to 600 (default: 60). A longer one can lose more writes")},
     {IS("replicas", INTEGER, ZERO), HONORED(NULL, "the number of copies on other nodes (default: 0)")},
     {IS("replication_interval", TEXT, 0), HONORED(NULL, "the age that a replica should not exceed (default: `1m`)")},
     {IS("size", SCALAR, 0), HONORED(NULL, "the storage request, such as `10Gi` (default: `1Gi`)")},

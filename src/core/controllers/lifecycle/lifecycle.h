@@ -2,13 +2,16 @@
 #ifndef SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 #define SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 
+#include "model/object/volume_policy.h"
 #include "src/core/controllers/control_internal.h"
 
-/* Lease duration, and thus the delay before a dead node's pod can be replaced. A shorter lease
- * would stop pods during shorter partitions. */
-#define LEASE_MS 15000
-/* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). */
-#define LEASE_DRIFT_MS (LEASE_MS / 100 + 2)
+/* A lease lasts as long as the wait that it protects, within these limits (docs/adr/0307). */
+#define LEASE_MS_MIN (MODEL_LEASE_S_MIN * 1000)
+#define LEASE_MS_MAX (MODEL_LEASE_S_MAX * 1000)
+/* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). The
+ * holder relies on a lease for the first of these times, and others wait for the second. */
+#define LEASE_HELD_MS(length_ms)    ((length_ms) - (length_ms) / 100 - 2)
+#define LEASE_EXPIRED_MS(length_ms) ((length_ms) + (length_ms) / 100 + 2)
 /* How often a lease is extended in the voters' memory, or else renewed on their disks. */
 #define LEASE_EXTEND_MS 1000
 #define LEASE_RENEW_MS  3000
@@ -62,6 +65,8 @@ void workload_end_drains(const struct reconcile_context *ctx, struct control_wor
  * assignment gets this reason, which a Job's podFailurePolicy can match. */
 #define REASON_DISRUPTED "Disrupted"
 
+/* Returns the length that the pod's leases should have now. */
+uint32_t lease_length_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
 /* Returns true if the pod's leases allow it to start or keep running. */
 bool lease_allows(const struct reconcile_context *ctx, const struct control_pod *pod);
 /* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
@@ -77,12 +82,16 @@ void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod
  * the shim knows when the lease expires. */
 void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment);
+/* Recalls the leases of a pod that ended while no agent ran, so that they are resumed or released.
+ * `pod` is NULL if it will not start again. */
+void lease_recall(const struct reconcile_context *ctx, struct control_workload *workload,
+                  struct control_pod *pod, const struct wire_assignment *assignment);
 /* Detaches the leases of a pod that is no longer running. */
 void lease_detach(struct control *control, struct control_pod *pod);
 /* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
  * to expire. */
 void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Releases the leases of pods that are gone. O(leases). */
+/* Releases the leases of pods that are gone. O(leases) for each. */
 void leases_release_orphaned(const struct reconcile_context *ctx);
 void leases_free(struct control *control);
 

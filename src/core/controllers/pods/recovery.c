@@ -143,7 +143,7 @@ void control_pod_killed(struct control *control, const struct control_view *view
         volume_constraints(view, version.spec, assignment->slot.ordinal, &volumes);
     version_fini(&version);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING || is_finished(assignment) ||
-        !(workload->leased || volumes.fails_over))
+        !((workload->leased && !view->is_alone) || volumes.fails_over))
         return;
     lease_stops_record(&ctx, &stopped, "no agent ran to renew it");
     assignment->lease_stops = stopped.lease_stops;
@@ -215,6 +215,8 @@ void control_resume(struct control *control, const struct control_view *view,
         !is_finished(assignment) && (deaths_note_own(&ctx, workload, assignment) ||
                                      assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
+    if (!is_finished(assignment) || workload->once.applies)
+        lease_recall(&ctx, workload, is_finished(assignment) ? NULL : pod, assignment);
     /* Release the slot to other nodes, because the pod was stopping, no longer fits or is suspected
      * of crashing this node. */
     if (pod == NULL) {

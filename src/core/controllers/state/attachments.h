@@ -29,6 +29,7 @@ struct attachment_record {
     /* The holder may have mounted a block device that no attacher can take from it. The expiry of
      * its lease then frees nothing. */
     bool is_pinned;
+    uint32_t lease_ms; /* It never falls while the holder stays the same. */
 };
 
 /* This node's knowledge of the register, and its lease. */
@@ -58,9 +59,10 @@ struct attachment {
     bool needs_lease;  /* One of them allows only one node. */
     bool is_exclusive; /* It follows `needs_lease`, but stays set while the volume is in use. */
     bool has_started_pods;
-    bool is_annotated; /* A PersistentVolume is pinned to this node, or about to be. */
-    bool is_stale;     /* Another node may have used the volume since it was mounted here. */
-    bool is_mounted;   /* As the agent last reported, along with `expanded_bytes`. */
+    uint32_t wanted_lease_ms; /* The longest that one of its pods asks for. */
+    bool is_annotated;        /* A PersistentVolume is pinned to this node, or about to be. */
+    bool is_stale;            /* Another node may have used the volume since it was mounted here. */
+    bool is_mounted;          /* As the agent last reported, along with `expanded_bytes`. */
     uint64_t expanded_bytes;
     bool is_network; /* The agent has seen that it is no block device. */
     boot_ms_t tracked_boot_ms, due_boot_ms;

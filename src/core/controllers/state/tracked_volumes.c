@@ -164,7 +164,8 @@ void fencing_note_extension(struct control *control, const struct control_lease_
     struct lease_extension *extension = &volume->extension;
     extension->ticket = 0;
     control->replication->requests_count--;
-    if (extension->ballot.counter != 0 && response->until_boot_ms > volume->until_boot_ms)
+    if (extension->ballot.counter != 0 && extension->sent_ms <= tracked_relied_ms(volume) &&
+        response->until_boot_ms > volume->until_boot_ms)
         volume->until_boot_ms = response->until_boot_ms;
     /* Only a grant has a ballot. Extensions must end with the lease even if nobody rejects them:
      * the voters may hear a node that cannot hear them, and no other node could ever take over. */

@@ -312,7 +312,7 @@ static bool clean_up(const struct attaching *work)
     const bool is_own = lease->record.holder == ctx->control->config.node;
     if (lease->is_known && lease->request == 0 && !is_own) {
         const struct store_object *object = store_object(ctx->view->store, work->key);
-        if (lease->record.holder != 0 && lease->age_ms < LEASE_EXPIRED_MS)
+        if (lease->record.holder != 0 && lease->age_ms < LEASE_EXPIRED_MS(lease->record.lease_ms))
             return object == NULL || detach(work, object);
         if (lease->record.node == 0 && find_other_attachment(work, "", false) == NULL)
             return true;

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -38,9 +39,11 @@ static json_t *encode_record(const struct attachment *attachment,
                          "uid", model_uid_format(attachment->claim_uid, uid));
     TEXT_FORMAT(holder, "%016" PRIx64, record->holder);
     TEXT_FORMAT(node, "%016" PRIx64, record->node);
-    return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b}", "holder", holder, "node", node, "nodeName",
-                     record->node_name, "attachment", model_uid_format(record->uid, uid), "pinned",
-                     (int)record->is_pinned, "detaching", (int)record->is_detaching);
+    return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:i}", "holder", holder, "node", node,
+                     "nodeName", record->node_name, "attachment",
+                     model_uid_format(record->uid, uid), "pinned", (int)record->is_pinned,
+                     "detaching", (int)record->is_detaching, "lease",
+                     (int)(record->lease_ms / 1000));
 }
 
 static struct attachment_record decode_record(struct bytes value)
@@ -53,6 +56,7 @@ static struct attachment_record decode_record(struct bytes value)
     TEXT_COPY(record.node_name, stored->node_name);
     record.is_pinned = stored->pinned;
     record.is_detaching = stored->detaching;
+    record.lease_ms = model_lease_ms(stored->lease);
     return record;
 }
 
@@ -89,12 +93,15 @@ void attachment_lease_write(const struct reconcile_context *ctx, struct attachme
     if (lease->record.holder == self)
         write.preserves_lease = record->holder == self;
     else if (lease->record.holder != 0)
-        write.age_ms_min = LEASE_EXPIRED_MS;
+        write.age_ms_min = LEASE_EXPIRED_MS(lease->record.lease_ms);
     if (record->holder != self) { /* The release may succeed even if no response arrives. */
         lease->until_boot_ms = 0;
         stop_extending(lease);
     }
-    send_record(ctx, attachment, record, write);
+    struct attachment_record next = *record;
+    next.lease_ms = (uint32_t)max_u64(
+        attachment->wanted_lease_ms, write.preserves_lease ? lease->record.lease_ms : LEASE_MS_MIN);
+    send_record(ctx, attachment, &next, write);
 }
 
 bool attachment_lease_take_response(struct control *control,
@@ -124,7 +131,7 @@ bool attachment_lease_take_response(struct control *control,
         if (lease->record.holder != 0 && lease->until_boot_ms > now_boot_ms)
             lease->until_boot_ms = now_boot_ms;
     } else if (response->kind == CONTROL_REGISTER_WRITTEN) {
-        const boot_ms_t until_boot_ms = lease->sent_boot_ms + LEASE_MS - LEASE_DRIFT_MS;
+        const boot_ms_t until_boot_ms = lease->sent_boot_ms + LEASE_HELD_MS(lease->record.lease_ms);
         if (until_boot_ms > lease->until_boot_ms)
             lease->until_boot_ms = until_boot_ms;
         lease->ballot = response->ballot;
@@ -145,7 +152,7 @@ bool attachment_lease_awaits_unmount(const struct reconcile_context *ctx,
 {
     const struct attachment_lease *lease = &attachment->lease;
     return lease->record.is_pinned && lease->record.holder != ctx->control->config.node &&
-           lease->age_ms >= LEASE_EXPIRED_MS &&
+           lease->age_ms >= LEASE_EXPIRED_MS(lease->record.lease_ms) &&
            !node_find(ctx->view, lease->record.holder).is_declared_off;
 }
 
@@ -163,7 +170,7 @@ static void extend_attachment_lease(const struct reconcile_context *ctx,
         .ticket = lease->ticket,
         .verb = CONTROL_LEASE_EXTEND,
         .name = bytes_of_string(attachment_register(attachment, name)),
-        .duration_ms = LEASE_MS,
+        .duration_ms = lease->record.lease_ms,
         .ballot = lease->ballot};
     ctx->output->request_lease(ctx->output->context, &request);
 }
@@ -175,15 +182,17 @@ void attachment_lease_keep(const struct reconcile_context *ctx, struct attachmen
     struct attachment_record record = lease->record;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const bool is_own = record.holder == ctx->control->config.node;
-    const bool is_free = record.holder == 0 || lease->age_ms >= LEASE_EXPIRED_MS;
+    const bool is_free =
+        record.holder == 0 || lease->age_ms >= LEASE_EXPIRED_MS(lease->record.lease_ms);
     if (lease->ballot.counter != 0)
         extend_attachment_lease(ctx, attachment);
     if (lease->request != 0)
         return;
     record.holder = ctx->control->config.node;
     if (lease->is_known && is_own) {
-        if (lease->ballot.counter == 0 &&
-            now_boot_ms + LEASE_MS - LEASE_RENEW_MS > lease->until_boot_ms)
+        if (record.lease_ms < attachment->wanted_lease_ms ||
+            (lease->ballot.counter == 0 &&
+             now_boot_ms + LEASE_HELD_MS(record.lease_ms) > lease->until_boot_ms + LEASE_RENEW_MS))
             attachment_lease_write(ctx, attachment, &record);
     } else if (lease->is_known && takes && is_free && ctx->view->is_synced &&
                !attachment_lease_awaits_unmount(ctx, attachment)) {

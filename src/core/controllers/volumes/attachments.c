@@ -2,6 +2,7 @@
  * volume are stopped before its lease expires. */
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/csi.h"
 #include "model/encoding/json_slice.h"
@@ -20,17 +21,22 @@
 
 /* ---- Pods */
 
-/* Returns true if a pod uses the volume or waits for it. Updates `has_started_pods`. */
-static bool survey_pods(const struct control *control, struct attachment *attachment)
+/* Returns true if a pod uses the volume or waits for it. Updates what the entry says about its
+ * pods. */
+static bool survey_pods(const struct reconcile_context *ctx, struct attachment *attachment)
 {
+    const struct control *control = ctx->control;
     bool has_pods = false;
     attachment->has_started_pods = false;
-    for (struct control_pod *pod = pods_first(control);
-         pod != NULL && !attachment->has_started_pods; pod = pods_after(control, pod->uid)) {
+    attachment->wanted_lease_ms = LEASE_MS_MIN;
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = pods_after(control, pod->uid)) {
         if (!attachment_serves(attachment, pod))
             continue;
         has_pods = true;
-        attachment->has_started_pods = pod->state != POD_ASSIGNED;
+        attachment->has_started_pods |= pod->state != POD_ASSIGNED;
+        attachment->wanted_lease_ms =
+            (uint32_t)max_u64(attachment->wanted_lease_ms, lease_length_ms(ctx, pod));
     }
     return has_pods;
 }
@@ -44,10 +50,11 @@ static void fence_attached_pods(const struct reconcile_context *ctx, struct atta
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const bool is_lost = lease->record.holder != 0 && lease->record.holder != control->config.node;
     /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
-    const boot_ms_t end_boot_ms = is_lost ? now_boot_ms
+    const boot_ms_t end_boot_ms = is_lost               ? now_boot_ms
+                                  : ctx->view->is_alone ? BOOT_MS_NEVER
                                   : lease->until_boot_ms != 0
                                       ? lease->until_boot_ms
-                                      : attachment->tracked_boot_ms + LEASE_MS;
+                                      : attachment->tracked_boot_ms + attachment->wanted_lease_ms;
     const bool stops = now_boot_ms + LEASE_STOP_MS >= end_boot_ms;
     for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
         next = pods_after(control, pod->uid);
@@ -89,7 +96,7 @@ static bool reconcile_attachment(const struct reconcile_context *ctx, struct att
 {
     struct control *control = ctx->control;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    const bool has_pods = survey_pods(control, attachment), was_ready = attachment->is_ready;
+    const bool has_pods = survey_pods(ctx, attachment), was_ready = attachment->is_ready;
     const bool was_held = attachment_lease_is_held(ctx, attachment);
     const bool is_needed = has_pods || attachment->is_mounted || !control->attachments.knows_mounts;
     control->run_bytes += ATTACHMENT_BYTES;

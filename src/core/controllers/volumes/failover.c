@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/silence.h"
 #include "src/core/controllers/volumes/replication.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
@@ -14,8 +15,9 @@
 #define POLL_MS 500
 /* How old the response that shows an expired lease may be when the volume is taken. */
 #define RESPONSE_AGE_MS_MAX 2000
-/* How long the rest of a group is taken over after its first volume, even if its node returns. */
-#define COMMITTED_MS 60000
+/* How long the rest of a group is taken over after its first volume, even if its node returns. The
+ * length of the lease is added. */
+#define COMMITTED_MS 45000
 
 /* ---- Choosing the node */
 
@@ -178,6 +180,17 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
     return NULL;
 }
 
+/* An expired lease makes a failover safe, but it also expires while the voters are cut off. */
+static bool has_waited_for_node(const struct control_view *view,
+                                const struct model_binding *binding)
+{
+    const struct control_node node = node_find(view, binding->node);
+    const struct silence_cost cost = {.action = SILENCE_FAIL_OVER,
+                                      .toleration_s = binding->lease_ms / 1000};
+    return binding->promoting || node.presence == CONTROL_NODE_PRESENT ||
+           view->now.boot_ms >= silence_deadline(view, &node, cost);
+}
+
 static void take(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     struct model_binding binding = volume->claim.binding;
@@ -224,7 +237,8 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
             continue;
         }
         volume->waits_for = prepare(ctx, volume);
-        is_ready = is_ready && volume->waits_for == NULL;
+        is_ready = is_ready && volume->waits_for == NULL &&
+                   (!is_automatic || has_waited_for_node(ctx->view, &volume->claim.binding));
     }
     if (is_ready && first != NULL && !(is_automatic && failover_withhold(ctx, group)) &&
         !lacks_lease)
@@ -242,7 +256,9 @@ static void commit_group(const struct reconcile_context *ctx, const struct track
             tracked_find(ctx->control, member->key, member->binding.claim_uid);
         if (volume == NULL || member->binding.node == ctx->control->config.node)
             continue;
-        volume->committed_until_boot_ms = ctx->view->now.boot_ms + COMMITTED_MS;
+        volume->committed_until_boot_ms =
+            ctx->view->now.boot_ms + max_u64(group->failover_ms, volume->claim.binding.lease_ms) +
+            COMMITTED_MS;
         tracked_schedule(ctx->control, volume, 0);
     }
     group_free(group);

@@ -40,7 +40,8 @@ static int64_t age_by_wall_clock(const struct tracked_volume *volume)
 {
     const wall_ms_t instant_wall_ms = volume->replica.instant_wall_ms;
     const wall_ms_t latest_wall_ms = volume->renewed_wall_ms + tracked_rewrite_ms(volume);
-    if (volume->renewed_wall_ms == 0 || instant_wall_ms >= latest_wall_ms + LEASE_MS)
+    if (volume->renewed_wall_ms == 0 ||
+        instant_wall_ms >= latest_wall_ms + volume->claim.binding.lease_ms)
         return AGE_UNKNOWN;
     return (int64_t)latest_wall_ms - (int64_t)instant_wall_ms;
 }
@@ -165,7 +166,7 @@ static uint64_t bound_loss(const struct control_view *view, const struct tracked
     const struct model_binding *binding = &volume->claim.binding;
     const struct local_replica *replica = &volume->replica;
     const int64_t now_boot_ms = (int64_t)view->now.boot_ms;
-    const int64_t lease_end_boot_ms = volume->written_boot_ms + LEASE_MS;
+    const int64_t lease_end_boot_ms = volume->written_boot_ms + binding->lease_ms;
     const bool has_ended =
         binding->leased && volume->sequence != 0 && lease_end_boot_ms < now_boot_ms;
     const int64_t end_boot_ms = has_ended ? lease_end_boot_ms : now_boot_ms;
@@ -175,8 +176,8 @@ static uint64_t bound_loss(const struct control_view *view, const struct tracked
         const int64_t age_ms = age_by_wall_clock(volume);
         lost_ms = (int64_t)view->now.wall_ms - (now_boot_ms - end_boot_ms) -
                   (int64_t)replica->instant_wall_ms;
-        if (age_ms != AGE_UNKNOWN && age_ms + LEASE_MS > lost_ms)
-            lost_ms = age_ms + LEASE_MS;
+        if (age_ms != AGE_UNKNOWN && age_ms + binding->lease_ms > lost_ms)
+            lost_ms = age_ms + binding->lease_ms;
     }
     /* Two clocks may each drift by 1%. */
     return lost_ms > 0 ? (uint64_t)(lost_ms + lost_ms / 50) : MODEL_LOST_UNKNOWN;

@@ -7,7 +7,8 @@
  * compare-and-set then fails if the lease was renewed or extended after all.
  *
  * Only the volume's node changes `leased`. It sets the flag after its pods have deadlines, and
- * lifts the deadlines after it has cleared the flag.
+ * lifts the deadlines after it has cleared the flag. Likewise, it relies on a longer lease after it
+ * has recorded that, and records a shorter one after its pods have the earlier deadlines.
  *
  * While no pod uses the volume, the lease also names an idle period. A replica from that period is
  * complete, because no pod starts before a write has removed the period from the register.
@@ -31,8 +32,8 @@
 /* With this many outstanding requests, only leases that pods need are renewed. Unused PVCs could
  * otherwise take up all of REGISTER_OPERATIONS_MAX. */
 #define BUSY_REQUESTS 32
-/* Long enough for a lease to expire, and for another node to take over. */
-#define YIELD_MS (2 * LEASE_MS)
+/* How long another node gets to take over a lease that has expired. */
+#define YIELD_MS 15000
 /* How long after a finished pod's grace period its sidecars may still be reported as running. */
 #define SIDECAR_SLACK_MS 30000
 
@@ -153,7 +154,8 @@ bool fencing_has_expired(const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
     return volume->sequence != 0 &&
-           (binding->promoting || (binding->leased && volume->age_ms >= LEASE_EXPIRED_MS));
+           (binding->promoting ||
+            (binding->leased && volume->age_ms >= LEASE_EXPIRED_MS(binding->lease_ms)));
 }
 
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms)
@@ -165,7 +167,8 @@ bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot
         return true;
     if (volume->idle_id == 0)
         return volume->tenure == TENURE_HELD;
-    return is_leased && volume->stored_idle_id == volume->idle_id;
+    return is_leased && volume->stored_idle_id == volume->idle_id &&
+           volume->claim.binding.lease_ms == LEASE_MS_MIN;
 }
 
 /* A volume on a failed disk gets a lease even if its failover is manual. The lease's expiry proves
@@ -186,14 +189,68 @@ static bool wants_lease(const struct reconcile_context *ctx, const struct tracke
     return volume->claim_state != CLAIM_BOUND && tenure_is_fenced(volume);
 }
 
+/* A node that gives the volume up after its pods have stopped need not be waited for. */
+static uint32_t wanted_length_ms(const struct reconcile_context *ctx,
+                                 const struct tracked_volume *volume)
+{
+    const bool gives_up = ctx->control->replication->is_stopping ||
+                          node_health(ctx->view, ctx->control->config.node).evacuates;
+    if (gives_up && !may_be_written(ctx, volume))
+        return LEASE_MS_MIN;
+    return volume->plan.node != 0 ? volume->plan.failover_ms : volume->claim.binding.lease_ms;
+}
+
+/* Returns the length to rely on once the current binding has been written. */
+static uint32_t next_relied_ms(const struct reconcile_context *ctx,
+                               const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    const uint32_t wanted_ms = wanted_length_ms(ctx, volume);
+    return binding->leased && binding->lease_ms < wanted_ms ? binding->lease_ms : wanted_ms;
+}
+
+static bool have_pods_deadlines(const struct control *control, const struct tracked_volume *volume)
+{
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = pods_after(control, pod->uid))
+        if (pod->state != POD_ASSIGNED && !pod_is_finished(pod) && pod_mounts(pod, volume) &&
+            (pod->limit_boot_ms == 0 || pod->limit_boot_ms > volume->until_boot_ms))
+            return false;
+    return true;
+}
+
+/* Returns the length that the register should record. */
+static uint32_t next_length_ms(const struct reconcile_context *ctx,
+                               const struct tracked_volume *volume)
+{
+    const uint32_t stored_ms = volume->claim.binding.lease_ms;
+    const uint32_t next_ms = (uint32_t)max_u64(wanted_length_ms(ctx, volume), volume->relied_ms);
+    return next_ms >= stored_ms ||
+                   (volume->relied_ms != 0 && have_pods_deadlines(ctx->control, volume))
+               ? next_ms
+               : stored_ms;
+}
+
+static bool needs_new_length(const struct reconcile_context *ctx,
+                             const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    return binding->leased && (binding->lease_ms != next_length_ms(ctx, volume) ||
+                               volume->relied_ms != next_relied_ms(ctx, volume));
+}
+
 static void note_write(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     if (!tenure_is_fenced(volume))
         volume->fenced_disk_sequence = ctx->view->disk_requested;
     bool is_leased = volume->claim.binding.leased || wants_lease(ctx, volume);
     tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
-    volume->until_boot_ms =
-        max_u64(volume->until_boot_ms, volume->read_boot_ms + LEASE_MS - LEASE_DRIFT_MS);
+    volume->relied_ms = next_relied_ms(ctx, volume);
+    /* A lease that gets shorter may count from now, because the write that records it is yet to
+     * begin. */
+    const uint32_t held_ms = LEASE_HELD_MS(volume->relied_ms);
+    volume->until_boot_ms = min_u64(max_u64(volume->until_boot_ms, volume->read_boot_ms + held_ms),
+                                    ctx->view->now.boot_ms + held_ms);
 }
 
 /* Pods get deadlines before `leased` is set, and the previous agent may have died in between. They
@@ -273,13 +330,14 @@ static void extend(const struct reconcile_context *ctx, struct tracked_volume *v
     extension->due_boot_ms =
         now_boot_ms - now_boot_ms % VOLUME_TICK_MS + (has_pods ? LEASE_EXTEND_MS : LEASE_RENEW_MS);
     extension->ticket = ++ctx->control->tickets_count;
+    extension->sent_ms = tracked_relied_ms(volume);
     extension->sent_counter = extension->ballot.counter;
     ctx->control->replication->requests_count++;
     const struct control_lease_request request = {
         .ticket = extension->ticket,
         .verb = CONTROL_LEASE_EXTEND,
         .name = bytes_of_string(model_binding_register(volume->claim.key, name)),
-        .duration_ms = LEASE_MS,
+        .duration_ms = extension->sent_ms,
         .ballot = extension->ballot};
     ctx->output->request_lease(ctx->output->context, &request);
 }
@@ -293,7 +351,8 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
     bool wants = wants_lease(ctx, volume);
     bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0) ||
                        binding.leased != next_leased(ctx, volume) ||
-                       (wants && volume->tenure == TENURE_HELD) || needs_new_time(ctx, volume);
+                       (wants && volume->tenure == TENURE_HELD) || needs_new_time(ctx, volume) ||
+                       needs_new_length(ctx, volume);
     boot_ms_t due_boot_ms = last->sent_boot_ms + (is_renewed ? (is_outdated ? 0 : LEASE_RENEW_MS)
                                                   : is_fresh_read ? 0
                                                                   : RETRY_MS);
@@ -315,6 +374,7 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
         binding_request_read(ctx, volume);
     } else {
         binding.leased = next_leased(ctx, volume);
+        binding.lease_ms = next_length_ms(ctx, volume);
         binding.revision += binding.leased != volume->claim.binding.leased;
         binding_request_write(ctx, volume, &binding);
     }
@@ -327,7 +387,9 @@ static void yield_group(const struct reconcile_context *ctx, const struct tracke
          volume = tracked_after(volume))
         if (volume->plan.node != 0 && volume->plan.group == lost->plan.group &&
             keys_share_namespace(volume->claim.key, lost->claim.key))
-            volume->yields_until_boot_ms = ctx->view->now.boot_ms + YIELD_MS;
+            volume->yields_until_boot_ms = ctx->view->now.boot_ms +
+                                           LEASE_EXPIRED_MS(volume->claim.binding.lease_ms) +
+                                           YIELD_MS;
 }
 
 /* An unhealthy node lets the lease expire once the pods are gone (docs/adr/0265). */
@@ -336,6 +398,7 @@ static void yield_if_unhealthy(const struct reconcile_context *ctx, struct track
     const struct place_health health = node_health(ctx->view, ctx->control->config.node);
     const bool is_idle = volume->idle_id != 0 && volume->stored_idle_id == volume->idle_id;
     if (health.evacuates && !may_be_written(ctx, volume) &&
+        volume->claim.binding.lease_ms == LEASE_MS_MIN &&
         (health.fault >= NODE_DISK_STUCK || (is_idle && volume->claim.binding.moving_to == 0)))
         volume->yields_until_boot_ms =
             max_u64(volume->yields_until_boot_ms, ctx->view->now.boot_ms + LEASE_RENEW_MS);
@@ -368,7 +431,7 @@ static void lose(const struct reconcile_context *ctx, struct tracked_volume *vol
     if (has_failed_over && binding->node != ctx->control->config.node)
         yield_group(ctx, volume);
     tenure_set(volume, TENURE_LOST);
-    volume->idle_id = 0;
+    volume->idle_id = volume->relied_ms = 0;
     if (volume->until_boot_ms == 0 || volume->until_boot_ms > now_boot_ms)
         volume->until_boot_ms = now_boot_ms;
 }

@@ -81,6 +81,11 @@ static void add_settings(const struct store *store, struct volume_group *group,
         group->failover_age_ms_max = policy.failover_age_ms_max;
     if (is_first || policy.outage_delay_ms > group->outage_delay_ms)
         group->outage_delay_ms = policy.outage_delay_ms;
+    const uint32_t failover_ms = (uint32_t)silence_wait_ms((struct silence_cost){
+        .action = SILENCE_FAIL_OVER,
+        .toleration_s = policy.failover_s != 0 ? policy.failover_s : TOLERATION_UNSET});
+    if (is_first || failover_ms > group->failover_ms)
+        group->failover_ms = failover_ms;
     if (policy.replicas > group->replicas)
         group->replicas = policy.replicas;
 }

@@ -27,9 +27,9 @@ struct volume_group {
     size_t mounters_count;
     bool is_in_use;      /* Some pod needs the data. */
     uint64_t size_bytes; /* The sum of the storage requests. */
-    /* The most replicas and the shortest times that a volume asks for, but the longest delay.
+    /* The most replicas and the shortest times that a volume asks for, but the longest delays.
      * Failover is automatic only if all volumes that ask for replicas say so. */
-    uint32_t replicas;
+    uint32_t replicas, failover_ms;
     uint64_t interval_ms, failover_age_ms_max, outage_delay_ms;
     bool fails_over;
     char obstacle[MODEL_REPLICA_TEXT_BYTES]; /* Why the group cannot fail over, or "". */

@@ -255,6 +255,7 @@ static void plan_group(const struct reconcile_context *ctx, const struct volume_
     struct model_replication plan = {.node = ctx->control->config.node,
                                      .replicas = group->replicas,
                                      .interval_ms = group->interval_ms,
+                                     .failover_ms = group->failover_ms,
                                      .fails_over = group->fails_over &&
                                                    group->obstacle[0] == '\0' &&
                                                    ctx->view->voters_count >= 3,

@@ -3,6 +3,7 @@
 #ifndef SHOAL_CONTROLLERS_VOLUMES_REPLICATION_H
 #define SHOAL_CONTROLLERS_VOLUMES_REPLICATION_H
 
+#include "base/minmax.h"
 #include "controllers/volume_replicas.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/state/volume_states.h"
@@ -10,8 +11,6 @@
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000
-/* The age at which another node may take over a volume that has a lease. */
-#define LEASE_EXPIRED_MS (LEASE_MS + LEASE_DRIFT_MS)
 /* No value has this sequence number, so a write that expects it only returns the current value. */
 #define SEQUENCE_READ UINT64_MAX
 
@@ -35,6 +34,7 @@ struct lease_extension {
     struct wire_chosen_ballot ballot;
     uint64_t ticket;       /* Of the outstanding request; 0 if there is none. */
     uint64_t sent_counter; /* Of that request's ballot. */
+    uint32_t sent_ms;      /* The length that it asks for. */
     boot_ms_t due_boot_ms;
 };
 
@@ -107,6 +107,9 @@ struct tracked_volume {
     enum tenure tenure;
     /* When the lease ends or the volume was lost; 0 if this agent has not held the lease. */
     boot_ms_t until_boot_ms;
+    /* The length that this node relies on. No value that may be in the register has a lower one. 0
+     * until this agent has written it. */
+    uint32_t relied_ms;
     struct lease_extension extension;
     uint64_t fenced_disk_sequence; /* The last disk write before pods were fenced. */
     /* When this node first saw its `plan`, and a disk write that is not before it. 0 until then. */
@@ -138,10 +141,17 @@ static inline uint64_t tracked_rewrite_ms(const struct tracked_volume *volume)
     return volume->plan.interval_ms / 2;
 }
 
+static inline uint32_t tracked_relied_ms(const struct tracked_volume *volume)
+{
+    return volume->relied_ms != 0 ? volume->relied_ms : LEASE_MS_MIN;
+}
+
 /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
 static inline boot_ms_t tracked_lease_end(const struct tracked_volume *volume)
 {
-    return volume->until_boot_ms != 0 ? volume->until_boot_ms : volume->tracked_boot_ms + LEASE_MS;
+    return volume->until_boot_ms != 0
+               ? volume->until_boot_ms
+               : volume->tracked_boot_ms + max_u64(volume->plan.failover_ms, LEASE_MS_MIN);
 }
 
 struct move_expiry {

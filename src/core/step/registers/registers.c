@@ -160,6 +160,7 @@ static void deliver_lease_response(struct core *core, const struct register_resu
     if (result->outcome == REGISTER_DONE) {
         response.outcome = CONTROL_LEASE_GRANTED;
         response.token = result->value.lease.token;
+        response.duration_ms = result->value.lease.duration_ms;
         response.until_boot_ms = result->holds_until_boot_ms;
         response.ballot = result->ballot;
     } else if (result->outcome == REGISTER_CONFLICT) {
@@ -167,8 +168,7 @@ static void deliver_lease_response(struct core *core, const struct register_resu
         if (result->has_value && result->value.has_lease)
             response.holder = holder_name(core, result->value.lease.holder);
     }
-    if (response.ticket != 0)
-        control_on_lease_response(core->control, &response, core->now.boot_ms);
+    control_on_lease_response(core->control, &response, core->now.boot_ms);
 }
 
 /* Receives the result of `confirm_roster`. */
@@ -377,7 +377,7 @@ void strong_lease(struct core *core, const struct control_lease_request *request
         .holder = request->holder,
         .token = request->token,
         .duration_ms = request->duration_ms,
-        .joins = request->verb == CONTROL_LEASE_ACQUIRE,
+        .joins = request->verb == CONTROL_LEASE_ACQUIRE || request->verb == CONTROL_LEASE_RELEASE,
         .ballot = request->ballot,
         .timeout_ms = request->verb == CONTROL_LEASE_EXTEND ? 0 : CONTROL_TIMEOUT_MS};
     submit(core, &register_request);
@@ -420,6 +420,13 @@ uint64_t strong_voter_lineage(const struct core *core)
     return roster->resets == 0 || !core_is_voter(core)
                ? 0
                : hash64_pair(roster->origin, roster->resets) | 1;
+}
+
+bool strong_is_alone(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    return core->expected_count == 1 && roster->voters_count == 1 && roster->next_count == 0 &&
+           core_is_voter(core) && core->sole_voter.state != SOLE_VOTER_WAITING;
 }
 
 bool core_is_voter(const struct core *core)

@@ -24,5 +24,7 @@ bool strong_sees_majority(const struct core *core);
 /* See `control_view.voter_lineage`. */
 uint64_t strong_voter_lineage(const struct core *core);
 void strong_timer(struct core *core);
+/* Returns true if this node is the only member, and no lease is granted without its agent. */
+bool strong_is_alone(const struct core *core);
 
 #endif

@@ -1,11 +1,13 @@
 /* Voters that start without hearing of a reset still have their roster, and a majority of them
  * grants leases. Unless there is only one (sole_voter.h), the administrator must prevent that
- * (docs/adr/0190). */
+ * (docs/adr/0190). A reset may also lose the record of a lease that a node which is cut off still
+ * relies on (docs/adr/0307). */
 #include "src/core/step/registers/roster_reset.h"
 
 #include <inttypes.h>
 
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
@@ -39,8 +41,46 @@ static void name_if_absent(const struct core *core, uint64_t voter, struct buf *
         buf_printf(name, "%016" PRIx64, voter);
 }
 
-/* Appends the names of the absent voters. Returns true if they could form a majority, and `off`
- * lacks one of them. */
+static bool may_lease_last(const struct core *core, boot_ms_t since_boot_ms)
+{
+    return core->now.boot_ms <
+           max_u64(since_boot_ms, core->start_boot_ms) + lease_expired_ms(REGISTER_LEASE_MS_MAX);
+}
+
+/* Returns true if a lease that the lost voters have extended may not have expired yet. */
+static bool may_leases_remain(const struct core *core, const struct register_quorum *quorum)
+{
+    for (size_t i = 0; i < quorum->targets_count; i++) {
+        struct member_view view;
+        if (member_find(core->members, quorum->targets[i], &view) && !view.self &&
+            view.status != MEMBER_ALIVE && may_lease_last(core, view.since_boot_ms))
+            return true;
+    }
+    return false;
+}
+
+/* Appends the absent nodes without a vote. Returns true if `off` has all of them. */
+static bool name_holders(const struct core *core, struct bytes off, struct buf *names)
+{
+    bool are_off = true;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        buf_auto_t name = BUF_INIT;
+        member_at(core->members, i, &view);
+        if (!register_roster_has(registers_roster(core->registers), view.node) &&
+            (view.status != MEMBER_LEFT ||
+             (removals_lists(core, view.node) && may_lease_last(core, view.since_boot_ms))))
+            name_if_absent(core, view.node, &name);
+        if (name.size_bytes == 0)
+            continue;
+        are_off = are_off && names_voter(off, buf_text(&name));
+        buf_printf(names, "%s%s", names->size_bytes > 0 ? "," : "", buf_text(&name));
+    }
+    return are_off;
+}
+
+/* Appends the names of the absent nodes that matter. Returns true if they could form a majority or
+ * hold a lease, and `off` lacks one of them. */
 static bool needs_confirmation(const struct core *core, struct bytes off, struct buf *names)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -61,6 +101,8 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
         are_off = are_off && names_voter(off, buf_text(&name));
         buf_printf(names, "%s%s", names->size_bytes > 0 ? "," : "", buf_text(&name));
     }
+    if (may_leases_remain(core, &quorum))
+        return !name_holders(core, off, names) || !are_off;
     /* In a joint roster, a majority of the old voters alone can return to the old roster. */
     return !are_off &&
            2 * register_quorum_count(absent & quorum.voters_mask) > roster->voters_count;
@@ -92,10 +134,10 @@ bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf 
     if (!needs_confirmation(core, off, &names))
         return true;
     buf_printf(why,
-               "the voters that are down (%s) would grant leases again if they started without "
-               "reaching this node, and a volume or StatefulSet could have two writers. Power them "
-               "off for good, or remove their state.mdb before they start. Then confirm that with "
-               "--off-for-good=%s",
+               "of the nodes that are down (%s), voters would grant leases again if they started "
+               "without reaching this node, and any may use its leases for 10 minutes. A volume or "
+               "StatefulSet could have two writers. Power them off for good, or remove their "
+               "state.mdb before they start. Then confirm that with --off-for-good=%s",
                buf_text(&names), buf_text(&names));
     return false;
 }

@@ -94,8 +94,10 @@ static struct tracked_volume *add_volume(const char *name, uint64_t group)
     struct model_binding *binding = &volume->claim.binding;
     binding->node = volume->sequence = 1;
     binding->leased = true;
+    binding->lease_ms = LEASE_MS_MIN;
     volume->claim_state = CLAIM_BOUND;
-    volume->plan = (struct model_replication){.node = 1, .group = group, .fails_over = true};
+    volume->plan = (struct model_replication){
+        .node = 1, .group = group, .fails_over = true, .failover_ms = LEASE_MS_MIN};
     model_binding_volume_name(binding->claim_uid, binding->volume);
     ck_assert(model_binding_key(volume->claim.key, binding->claim_uid, key));
     (void)put(key, model_binding_encode(binding));
@@ -234,9 +236,9 @@ START_TEST(a_node_yields_the_rest_of_a_group_that_is_failing_over)
     data->claim.binding.node = data->claim.binding.epoch = 2;
     data->claim.binding.moved_from = has_moved;
     ck_assert(!renews(data));
-    view.now.boot_ms += LEASE_MS + 5000;
+    view.now.boot_ms += LEASE_MS_MIN + 5000;
     ck_assert(renews(log) == has_moved && renews(other));
-    view.now.boot_ms += LEASE_MS; /* The other node has not taken it. */
+    view.now.boot_ms += LEASE_MS_MIN; /* The other node has not taken it. */
     ck_assert(!renews(data) && renews(log));
 }
 END_TEST
@@ -456,7 +458,7 @@ static const struct outage_example {
     {990000, 60000, false, NULL},
     {984000, 60000, false, "up to 16s old"},
     {984000, 60000, true, NULL},
-    {1000000 + LEASE_MS, 60000, false, "since its agent started"},
+    {1000000 + LEASE_MS_MIN, 60000, false, "since its agent started"},
 };
 
 START_TEST(after_an_outage_a_failover_waits_for_the_delay_and_keeps_the_maximum_age)
@@ -520,7 +522,7 @@ START_TEST(a_change_of_the_voters_does_not_age_a_replica)
         .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
     ck_assert(failover_withhold(&ctx, &group) == example.is_withheld);
     /* The report relies on neither witness. */
-    ck_assert_uint_ge(failover_measure(&ctx, volume, 11).lost_ms, 300000 + LEASE_MS);
+    ck_assert_uint_ge(failover_measure(&ctx, volume, 11).lost_ms, 300000 + LEASE_MS_MIN);
 }
 END_TEST
 
@@ -592,7 +594,7 @@ START_TEST(the_reported_loss_ends_with_the_lease_and_ignores_a_wrong_clock)
     view.now.boot_ms += 3600000;
     view.now.wall_ms += 3600000;
     const struct model_failover failover = failover_measure(&ctx, volume, 11);
-    const uint64_t lost_ms = _i == 0 ? LEASE_MS : 3600000;
+    const uint64_t lost_ms = _i == 0 ? LEASE_MS_MIN : 3600000;
     ck_assert_uint_ge(failover.lost_ms, lost_ms);
     ck_assert_uint_le(failover.lost_ms, lost_ms + lost_ms / 10);
     ck_assert_uint_eq(failover.since_wall_ms, refreshed_wall_ms);
@@ -609,7 +611,7 @@ START_TEST(a_stopping_agent_gives_up_the_lease_of_a_volume_in_use)
     respond(volume, CONTROL_REGISTER_WRITTEN);
     handover_begin(ctx.control);
     fencing_reconcile(&ctx, volume, false);
-    ck_assert_ptr_null(strstr(written, "leased"));
+    ck_assert_ptr_null(strstr(written, "lease"));
     ck_assert(!control_volumes_are_released(ctx.control, view.store, view.now.boot_ms));
     respond(volume, CONTROL_REGISTER_WRITTEN);
     ck_assert(control_volumes_are_released(ctx.control, view.store, view.now.boot_ms));
@@ -640,14 +642,14 @@ END_TEST
 START_TEST(unanswered_extensions_end_with_the_lease)
 {
     struct tracked_volume *volume = add_volume("data", 1);
-    volume->until_boot_ms = LEASE_MS;
+    volume->until_boot_ms = LEASE_MS_MIN;
     volume->extension =
         (struct lease_extension){.ballot = {.counter = 5}, .sent_counter = 5, .ticket = 9};
     ctx.control->replication->requests_count++;
     control_on_lease_response(
         ctx.control,
         &(struct control_lease_response){.ticket = 9, .outcome = CONTROL_LEASE_UNDECIDED},
-        LEASE_MS - 1 + (uint64_t)_i);
+        LEASE_MS_MIN - 1 + (uint64_t)_i);
     ck_assert_uint_eq(volume->extension.ballot.counter, _i == 0 ? 5 : 0);
 }
 END_TEST
@@ -704,8 +706,8 @@ START_TEST(a_lease_that_was_seen_to_expire_long_ago_is_read_again)
     (void)put(key, model_binding_encode(&volume->claim.binding));
     volume->replica = (struct local_replica){.exists = true, .is_verified = true};
     volume->requested_until_boot_ms = BOOT_MS_NEVER;
-    view.now.boot_ms = volume->age_ms = 2 * LEASE_MS;
-    view.now.boot_ms += _i == 0 ? 0 : LEASE_MS;
+    view.now.boot_ms = volume->age_ms = 2 * LEASE_MS_MIN;
+    view.now.boot_ms += _i == 0 ? 0 : LEASE_MS_MIN;
     ck_assert(failover_reconcile(&ctx, volume));
     ck_assert_uint_eq(requests_count, 1);
     ck_assert(volume->request.is_write == (_i == 0));

@@ -182,7 +182,7 @@ START_TEST(the_successor_waits_until_the_name_is_free)
     (void)world_assignment_of_slot(&world, 0, 0, &holder);
     world_kill(&world, holder);
     size_t at = holder == 0 ? 1 : 0;
-    world_run(&world, 10000);
+    world_run(&world, 55000);
     ck_assert_uint_eq(world_count(&world, -1, at).pods, 0);
     ck_assert_uint_eq(members().there, 1);
     ck_assert_uint_eq(members().ready, 0);
@@ -234,7 +234,7 @@ START_TEST(without_a_majority_a_pod_stops_in_time)
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
     world.no_majority = true;
-    world_run(&world, 5000); /* A short partition is harmless. */
+    world_run(&world, 50000); /* A short partition is harmless. */
     ck_assert_uint_eq(members().ready, 1);
     world_run(&world, 9000);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
@@ -247,14 +247,14 @@ END_TEST
 START_TEST(unanswered_extensions_end_with_the_lease)
 {
     world.extends_leases = true;
-    world.grace_ms = 60000; /* The pod's exit is not reported, so it keeps its lease. */
+    world.grace_ms = 120000; /* The pod's exit is not reported, so it keeps its lease. */
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
     world.no_majority = true;
     const uint64_t cut_ms = world.now_ms;
-    world_run(&world, 30000);
-    ck_assert_uint_gt(world.extended_ms, cut_ms + 10000);
-    ck_assert_uint_le(world.extended_ms, cut_ms + 15000);
+    world_run(&world, 75000);
+    ck_assert_uint_gt(world.extended_ms, cut_ms + 55000);
+    ck_assert_uint_le(world.extended_ms, cut_ms + 60000);
 }
 END_TEST
 
@@ -273,7 +273,7 @@ START_TEST(a_stop_for_the_lease_is_counted_and_reported)
     ck_assert_uint_eq(reporting_nodes(0), 0);
     for (uint32_t count = 1; count <= 2; count++) {
         world.no_majority = true;
-        world_run(&world, 14000);
+        world_run(&world, 59000);
         world.no_majority = false;
         await(1, 3000);
         ck_assert_uint_eq(members().assignments[0]->lease_stops, count);

@@ -32,18 +32,19 @@ void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot
     if (!world->no_majority && request->verb == CONTROL_LEASE_RELEASE) {
         if (holds(lease, request->holder))
             lease->holder[0] = '\0';
+        response.outcome = CONTROL_LEASE_GRANTED;
     } else if (!world->no_majority && (is_free || holds(lease, request->holder))) {
         memcpy(lease->holder, request->holder.data, request->holder.size_bytes);
         lease->holder[request->holder.size_bytes] = '\0';
         lease->until_ms = world->now_ms + request->duration_ms;
         response.outcome = CONTROL_LEASE_GRANTED;
         response.token = 1;
+        response.duration_ms = request->duration_ms;
         response.ballot.counter = world->extends_leases;
         response.until_boot_ms = now_boot_ms + request->duration_ms;
     } else if (!world->no_majority) {
         response.outcome = CONTROL_LEASE_TAKEN;
         response.holder = (struct bytes){(const uint8_t *)lease->holder, strlen(lease->holder)};
     }
-    if (response.ticket != 0)
-        control_on_lease_response(control, &response, now_boot_ms);
+    control_on_lease_response(control, &response, now_boot_ms);
 }

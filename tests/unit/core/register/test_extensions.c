@@ -105,7 +105,7 @@ START_TEST(a_restarted_holder_joins_its_lease_and_gets_no_time_from_that)
                                        .holder = text_bytes("me"),
                                        .duration_ms = LEASE_MS,
                                        .joins = true};
-    (void)acquire(group, 0);
+    ck_outcome(group_ask(group, 0, request), REGISTER_DONE);
     const uint64_t token = group->result.value.lease.token;
     group_restart(group, 0);
     ck_outcome(group_ask(group, 0, request), REGISTER_DONE);
@@ -158,6 +158,57 @@ START_TEST(a_new_roster_ends_extensions_and_waits_for_the_last_one)
 }
 END_TEST
 
+static void use(struct group *group, uint32_t node, enum register_verb verb, uint32_t duration_ms)
+{
+    const struct register_request request = {.verb = verb,
+                                             .key = text_bytes(KEY),
+                                             .holder = text_bytes("me"),
+                                             .duration_ms = duration_ms,
+                                             .joins = true};
+    ck_outcome(group_ask(group, node, request), REGISTER_DONE);
+}
+
+START_TEST(a_joined_lease_only_grows_and_ends_with_its_last_user)
+{
+    struct group *group = group_new(3, 3);
+    use(group, 0, REGISTER_ACQUIRE, LEASE_MS);
+    use(group, 0, REGISTER_ACQUIRE, 2 * LEASE_MS);
+    group_run(group, 3 * LEASE_MS);
+    use(group, 1, REGISTER_ACQUIRE, LEASE_MS);
+    ck_assert_uint_eq(group->result.value.lease.duration_ms, 2 * LEASE_MS);
+    const struct wire_chosen_ballot ballot = group->result.ballot;
+    use(group, 1, REGISTER_RELEASE, 0);
+    use(group, 1, REGISTER_RELEASE, 0);
+    ck_outcome(extend(group, 1, ballot), REGISTER_CONFLICT);
+    ck_outcome(take(group, 2), REGISTER_CONFLICT);
+    use(group, 0, REGISTER_RELEASE, 0);
+    ck_outcome(take(group, 2), REGISTER_DONE);
+    group_free(group);
+}
+END_TEST
+
+/* Node 2 misses the extensions. In the end, it and the new voter are the only quorum. */
+START_TEST(new_voters_neither_prolong_nor_shorten_a_lease)
+{
+    struct group *group = group_new(4, 3);
+    use(group, 0, REGISTER_ACQUIRE, 60000);
+    group->nodes[2].cut = group->nodes[2].seems_live = true;
+    keep_extending(group, 0, group->result.ballot);
+    const boot_ms_t end_ms = group->now_ms + 60000;
+    group->nodes[2].cut = false;
+    group->nodes[0].cut = group->nodes[0].gone = true;
+    group_run(group, 30000);
+    ck_assert(
+        register_roster_is_voter(registers_roster(group->nodes[3].registers), group->nodes[3].id));
+    group->nodes[1].cut = true;
+    while (take(group, 3) != REGISTER_DONE)
+        group_run(group, 100);
+    ck_assert_uint_gt(group->now_ms, end_ms);
+    ck_assert_uint_lt(group->now_ms, end_ms + 2000);
+    group_free(group);
+}
+END_TEST
+
 START_TEST(an_operation_waits_for_slow_disks_but_not_forever)
 {
     struct group *group = group_new(4, 3);
@@ -195,6 +246,8 @@ int main(void)
     tcase_add_test(tcase, only_the_holders_own_writes_let_extensions_continue);
     tcase_add_test(tcase, a_new_roster_ends_extensions_and_waits_for_the_last_one);
     tcase_add_test(tcase, an_operation_waits_for_slow_disks_but_not_forever);
+    tcase_add_test(tcase, a_joined_lease_only_grows_and_ends_with_its_last_user);
+    tcase_add_test(tcase, new_voters_neither_prolong_nor_shorten_a_lease);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

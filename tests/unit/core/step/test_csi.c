@@ -299,9 +299,26 @@ START_TEST(only_a_network_file_system_is_taken_from_a_silent_node)
 {
     contend(_i == 1);
     cluster_kill(&c, 1);
-    cluster_run(&c, _i == 1 ? 30000 : 400000);
+    cluster_run(&c, 58000); /* The lease of a young pod lasts for 60 s. */
+    ck_assert_uint_eq(pods_on(2), 0);
+    cluster_run(&c, _i == 1 ? 17000 : 400000);
     ck_assert_uint_eq(pods_on(2), (uint64_t)_i);
     remove_node(c.peers[1].node);
+    ck_assert_uint_eq(pods_on(2), 1);
+}
+END_TEST
+
+START_TEST(the_lease_of_a_volume_grows_with_its_pod)
+{
+    contend(true);
+    cluster_run(&c, 300000);
+    cluster_cut(&c, 1, 0, true);
+    cluster_cut(&c, 1, 2, true);
+    cluster_run(&c, 280000);
+    ck_assert(c.peers[1].pods_stopped == 0 && pods_on(2) == 0);
+    cluster_run(&c, 18000);
+    ck_assert(c.peers[1].pods_stopped == 1 && pods_on(2) == 0);
+    cluster_run(&c, 12000);
     ck_assert_uint_eq(pods_on(2), 1);
 }
 END_TEST
@@ -314,7 +331,7 @@ START_TEST(a_network_file_system_is_unpinned_without_waiting_for_a_renewal)
     list_mount(1, "a", true);
     cluster_run(&c, 300);
     cluster_kill(&c, 1);
-    cluster_run(&c, 30000);
+    cluster_run(&c, 75000);
     ck_assert_uint_eq(pods_on(2), 1);
 }
 END_TEST
@@ -341,7 +358,7 @@ START_TEST(a_mount_is_not_reused_after_its_volume_was_elsewhere)
 {
     contend(true);
     isolate(1, true);
-    cluster_run(&c, 30000);
+    cluster_run(&c, 75000);
     ck_assert_uint_eq(pods_on(2), 1);
     isolate(1, false);
     cluster_run(&c, 30000);
@@ -736,6 +753,7 @@ int main(void)
     tcase_add_test(tcase, a_claim_gets_no_local_copy_of_a_claim_of_another_class);
     tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);
     tcase_add_test(tcase, the_claim_of_a_statefulset_has_a_uid_of_its_own);
+    tcase_add_test(tcase, the_lease_of_a_volume_grows_with_its_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -328,6 +328,95 @@ START_TEST(the_pod_that_has_really_run_longest_stays)
 }
 END_TEST
 
+/* ---- Leases (docs/adr/0307) */
+
+#define STATEFULSET "statefulsets.apps/default/s"
+
+static void apply_statefulset(const char *pod)
+{
+    char text[1024];
+    TEXT_FORMAT(
+        text,
+        "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: s}, spec: {"
+        "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {%s}}}}",
+        pod);
+    apply(STATEFULSET, text);
+}
+
+/* Of four nodes, the last replaces the dead voter shortly before the longest leases expire. */
+static const struct {
+    const char *pod;
+    uint64_t age_s, outage_s, lease_s;
+} leases[] = {
+    {SMALL, 0, 45, 60},
+    {SMALL, 300, 240, 300},
+    {TOLERATES(0) SMALL, 300, 5, 15},
+    {TOLERATES(400) SMALL, 0, 380, 400},
+};
+
+START_TEST(a_lease_outlasts_a_lost_switch_and_expires_with_the_wait)
+{
+    start(4);
+    apply_statefulset(leases[_i].pod);
+    run_s(leases[_i].age_s);
+    cut_switch(true);
+    run_s(leases[_i].outage_s);
+    cut_switch(false);
+    run_s(12);
+    EXPECT_PODS(1, 0);
+    isolate(runner_from(0), true);
+    run_s(leases[_i].lease_s - 2);
+    EXPECT_PODS(1, 1);
+    run_s(12);
+    EXPECT_PODS(2, 1);
+}
+END_TEST
+
+/* The first releases reach no voter. */
+START_TEST(a_deleted_pod_keeps_its_lease_until_its_node_releases_it)
+{
+    start(3);
+    apply_statefulset(SMALL);
+    run_s(300);
+    const size_t runner = runner_from(0);
+    isolate(runner, true);
+    run_s(10);
+    cluster_write(&c, runner == 0, CORE_DELETE, "pods/default/s-0", "", CORE_ACK_LOCAL, 0);
+    run_s(100);
+    EXPECT_PODS(1, 0);
+    cluster_write(&c, runner, CORE_DELETE, "pods/default/s-0", "", CORE_ACK_LOCAL, 0);
+    run_s(30);
+    EXPECT_PODS(1, 1);
+    isolate(runner, false);
+    run_s(15);
+    EXPECT_PODS(2, 1);
+}
+END_TEST
+
+static size_t deadlines_count;
+
+static void count_deadlines(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++)
+        deadlines_count += effects->items[i].kind == EFFECT_POD_UNTIL;
+}
+
+START_TEST(a_pod_gets_a_deadline_when_a_second_node_joins)
+{
+    start(1);
+    c.step_ended = count_deadlines;
+    apply_statefulset(SMALL);
+    c.now_ms += 900000; /* The agent hangs. */
+    run_s(10);
+    ck_assert_uint_eq(deadlines_count, 0);
+    c.peers[c.peers_count++].node = c.peers[0].node + 1;
+    cluster_start(&c, 1);
+    run_s(2);
+    ck_assert_uint_gt(deadlines_count, 0);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("silence");
@@ -347,6 +436,10 @@ int main(void)
     tcase_add_test(tcase, a_run_that_is_due_during_an_outage_starts_once);
     tcase_add_test(tcase, a_minority_runs_a_job_that_was_submitted_to_it);
     tcase_add_loop_test(tcase, the_pod_that_has_really_run_longest_stays, 0, FATES_COUNT);
+    tcase_add_loop_test(tcase, a_lease_outlasts_a_lost_switch_and_expires_with_the_wait, 0,
+                        (int)ARRAY_LENGTH(leases));
+    tcase_add_test(tcase, a_deleted_pod_keeps_its_lease_until_its_node_releases_it);
+    tcase_add_test(tcase, a_pod_gets_a_deadline_when_a_second_node_joins);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);

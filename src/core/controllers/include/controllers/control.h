@@ -81,6 +81,7 @@ struct control_view {
     /* When this node last lost or regained half of the nodes, or else when the agent started. */
     boot_ms_t side_since_boot_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
+    bool is_alone;    /* This node is the only member and the only voter. */
     size_t voters_count;
     /* Changes whenever the voters are reset. 0 if they never were, or this node has no vote. */
     uint64_t voter_lineage;
@@ -142,10 +143,10 @@ enum control_lease_verb {
     CONTROL_LEASE_EXTEND, /* Needs no disk write. Also for the register of a volume's binding. */
 };
 struct control_lease_request {
-    uint64_t ticket; /* Request ID, returned in the response; 0 if no response is wanted. */
+    uint64_t ticket; /* Request ID, returned in the response. */
     enum control_lease_verb verb;
     struct bytes name, holder;
-    uint64_t token; /* The token of the lease to renew or release. */
+    uint64_t token; /* The token of the lease to renew. */
     uint32_t duration_ms;
     struct wire_chosen_ballot ballot; /* From the last response that showed this holder. */
 };
@@ -158,6 +159,7 @@ struct control_lease_response {
     uint64_t ticket;
     enum control_lease_outcome outcome;
     uint64_t token;          /* The lease's token, if it was granted. */
+    uint32_t duration_ms;    /* As the voters have recorded it; 0 for an extension. */
     boot_ms_t until_boot_ms; /* If granted, when the holder must consider the lease expired. */
     struct bytes holder;     /* For CONTROL_LEASE_TAKEN, the name of the holder's node. */
     struct wire_chosen_ballot ballot; /* Zeroed if the lease cannot be extended. */

@@ -89,8 +89,10 @@ struct register_request {
     uint64_t age_ms_min;
     /* For `REGISTER_WRITE`: the holder of a lease writes a value that leaves the lease with it. */
     bool preserves_lease;
-    /* For `REGISTER_ACQUIRE`: if `holder` has the lease at a ballot above `ballot`, succeed without
-     * a write. The result then grants no time, but has a ballot to extend. */
+    /* The lease lists the nodes that rely on it (proto/registers.md 5.7). `REGISTER_RELEASE` then
+     * takes `holder`, and removes this node. `REGISTER_ACQUIRE` writes nothing if this node already
+     * has such a lease at a ballot above `ballot`. It then grants no time, but a ballot to extend.
+     */
     bool joins;
     struct wire_chosen_ballot ballot;
     uint32_t timeout_ms; /* 0 means `REGISTER_TIMEOUT_MS_DEFAULT`. */

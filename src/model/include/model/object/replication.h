@@ -19,7 +19,8 @@ struct model_replication {
     uint32_t replicas;
     uint64_t interval_ms;
     bool fails_over;
-    uint64_t group; /* Equal for PVCs that are mounted together. */
+    uint32_t failover_ms; /* The silence after which it does. */
+    uint64_t group;       /* Equal for PVCs that are mounted together. */
     /* Identifies the current period in which no pod uses the volume; 0 if one may use it. */
     uint32_t idle_id;
     /* The nodes that keep a replica. Those after the first `replicas` are being replaced. */

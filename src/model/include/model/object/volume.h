@@ -71,6 +71,8 @@ struct model_binding {
     /* Pods run only while `node` keeps rewriting the register, so that another node can safely take
      * over once it stops (proto/placement.md 11.2). */
     bool leased;
+    /* The length of that lease. It changes within a revision, so only the register is reliable. */
+    uint32_t lease_ms;
 };
 
 /* Returns true if `stored`, the value of the PVC's register, is at least as new as the

@@ -11,6 +11,7 @@
 #define MODEL_VOLUME_REPLICAS              "shoal.dev/replicas"
 #define MODEL_VOLUME_REPLICATION_INTERVAL  "shoal.dev/replication-interval"
 #define MODEL_VOLUME_FAILOVER              "shoal.dev/failover"
+#define MODEL_VOLUME_FAILOVER_SECONDS      "shoal.dev/failover-seconds"
 #define MODEL_VOLUME_FAILOVER_MAX_AGE      "shoal.dev/failover-max-age"
 #define MODEL_VOLUME_FAILOVER_OUTAGE_DELAY "shoal.dev/failover-outage-delay"
 #define MODEL_VOLUME_SNAPSHOT_SCHEDULE     "shoal.dev/snapshot-schedule"
@@ -18,6 +19,10 @@
 #define MODEL_VOLUME_BACKUP                "shoal.dev/backup"
 #define MODEL_VOLUME_SNAPSHOT_FREEZE       "shoal.dev/snapshot-freeze-limit"
 #define MODEL_VOLUME_FILESYSTEM            "shoal.dev/filesystem"
+
+/* The limits of a lease, and thus of the failover delay. */
+#define MODEL_LEASE_S_MIN 15U
+#define MODEL_LEASE_S_MAX 600U
 
 #define MODEL_VOLUME_REPLICAS_MAX      4
 #define MODEL_VOLUME_SNAPSHOT_KEEP_MAX 1000
@@ -29,6 +34,7 @@ struct model_volume_policy {
     bool sets_replicas;               /* `replicas` was set, even if to 0. */
     uint64_t replication_interval_ms; /* The age that a replica should not exceed; by default 1m. */
     bool fails_over;                  /* Failover is automatic. */
+    uint32_t failover_s;              /* The silence after which it happens; 0 for the default. */
     /* The oldest replica that is promoted automatically; by default three intervals. */
     uint64_t failover_age_ms_max;
     /* How long the volume's node is waited for after the cluster was down; by default 15m. */
@@ -65,5 +71,7 @@ struct model_volume_storage {
 /* `size_bytes` is the PVC's request, and `has_backups` says whether the cluster makes any. */
 struct model_volume_storage model_volume_storage_of(const struct model_volume_policy *policy,
                                                     uint64_t size_bytes, bool has_backups);
+/* Converts a stored length to one within the limits. */
+uint32_t model_lease_ms(int64_t seconds);
 
 #endif
