@@ -173,7 +173,10 @@ void control_node_lost(struct control *control, const struct control_view *view,
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct affected affected = {.control = control};
     store_each_workload_of_node(view->store, node, note_affected, &affected);
-    for (size_t i = 0; i < affected.count; i++)
+    for (size_t i = 0; i < affected.count; i++) {
+        if (affected.items[i]->on_silence == SILENCE_RESTART) /* Back off during the wait. */
+            deaths_note(&ctx, affected.items[i]);
         update_awaited(&ctx, affected.items[i], node);
+    }
     mem_free(affected.items);
 }
