@@ -316,10 +316,12 @@ void credentials_create(struct api_request *request)
     if (problem != NULL) {
         respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
     } else if (!credentials_may_manage(&request->user, params.namespace_name)) {
+        request->lacks_permission = true;
         respond_failure(request, 403, "Forbidden", NULL,
                         "%s is an administrator of namespace %s only", request->user.name,
                         request->user.namespace_name);
     } else if (!access_is_owner(&request->user) && string_equal(params.name, KUBECONFIG_NAME)) {
+        request->lacks_permission = true;
         respond_failure(request, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
     } else if (before != NULL && !may_replace(request, params.name, before)) {
@@ -358,6 +360,7 @@ static json_t *find_from_path(struct api_request *request)
     if (credential != NULL &&
         credentials_may_manage(&request->user, text_of(credential, "namespace")))
         return credential;
+    request->lacks_permission = credential != NULL;
     json_decref(credential);
     respond_failure(request, 404, "NotFound", NULL,
                     "credential %s not found: see `shoal access list`", name);

@@ -350,7 +350,9 @@ bool audit_on_decision(struct api_request *request, bool is_allowed)
 {
     if (request->audit == NULL || request->audit->is_unauthorized)
         return is_allowed;
-    request->audit->decision = is_allowed ? AUDIT_ALLOWED : AUDIT_FORBIDDEN;
+    /* A malformed URL names nothing to authorize. It passes only to get its status 400. */
+    if (!is_allowed || request->malformed == NULL)
+        request->audit->decision = is_allowed ? AUDIT_ALLOWED : AUDIT_FORBIDDEN;
     record_receipt(request);
     return is_allowed;
 }
@@ -367,6 +369,8 @@ void audit_on_output(struct api_request *request)
     const int code = audit != NULL && !audit->has_status ? status_so_far(request) : 0;
     if (code == 0)
         return;
+    if (request->lacks_permission)
+        audit->decision = AUDIT_FORBIDDEN;
     record_receipt(request);
     if (audit->event == NULL && (audit->is_unauthorized || code == 401 || code == 403))
         apply_audit_policy(request, true);

@@ -195,8 +195,10 @@ bool access_may_list(struct api_request *request, const struct model_kind_info *
 bool access_requires(struct api_request *request, const struct access_attrs *attrs)
 {
     bool may = access_may(request->api, &request->user, attrs);
-    if (!may)
+    if (!may) {
+        request->lacks_permission = true;
         reject(request, attrs);
+    }
     return may;
 }
 

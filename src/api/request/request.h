@@ -131,6 +131,7 @@ struct api_request {
     bool impersonating;        /* True if the client is impersonating `user`. */
     struct access_user caller; /* `user`, before impersonation or ?asEditorOf has changed it. */
     struct error token_error;  /* Why a token of the identity provider was rejected. */
+    bool lacks_permission;     /* A handler has denied what the URL alone allowed. */
     struct audit *audit;       /* See audit/record.h; NULL if the request is not audited. */
     struct {
         char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];

@@ -122,6 +122,40 @@ START_TEST(the_default_records_secrets_exec_writes_and_denials)
 }
 END_TEST
 
+START_TEST(a_malformed_url_is_never_allowed)
+{
+    static const char *const urls[] = {SECRETS "/vault/a/b", SECRETS "/vault%00",
+                                       SECRETS "/../vault", "/api/v1/namespaces/A_B/secrets/vault"};
+    start(audit_policy_default);
+    ask_as(&rig, token, "", "DELETE", urls[_i], NULL, &response);
+    expect_record("{'responseStatus.code':400,'annotations':null}");
+    ask_as(&rig, token, "Impersonate-User: bob\r\n", "DELETE", urls[_i], NULL, &response);
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'forbid'}}");
+    ck_assert_uint_eq(rejected_count, 2);
+}
+END_TEST
+
+START_TEST(a_denial_by_a_handler_is_recorded)
+{
+    static const char *const requests[][3] = {
+        {"POST", "/shoal/v1/access", "{\"name\":\"wide\",\"role\":\"admin\"}"},
+        {"DELETE", "/shoal/v1/access/wide", NULL},
+        {"POST", "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers",
+         "{\"apiVersion\":\"autoscaling/v2\",\"kind\":\"HorizontalPodAutoscaler\","
+         "\"metadata\":{\"name\":\"a\"},\"spec\":{\"maxReplicas\":2,\"scaleTargetRef\":"
+         "{\"apiVersion\":\"example.com/v1\",\"kind\":\"Thing\",\"name\":\"a\"}}}"}};
+    start(audit_policy_default);
+    send_as_root("POST", "/shoal/v1/access", requests[0][2]);
+    send_as_root("POST", "/shoal/v1/access",
+                 "{\"name\":\"bob\",\"role\":\"admin\",\"namespace\":\"default\"}");
+    TEXT_COPY(token, at(&response, "token"));
+    json_array_clear(records);
+    ask_as(&rig, token, "", requests[_i][0], requests[_i][1], requests[_i][2], &response);
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'forbid'}}");
+    ck_assert_uint_eq(rejected_count, 1);
+}
+END_TEST
+
 START_TEST(the_default_names_new_credentials_and_the_holders_of_tokens)
 {
     char editor[65], borrowed[2048];
@@ -379,6 +413,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_test(tcase, the_default_records_secrets_exec_writes_and_denials);
     tcase_add_test(tcase, no_level_records_a_secret_value);
+    tcase_add_loop_test(tcase, a_malformed_url_is_never_allowed, 0, 4);
+    tcase_add_loop_test(tcase, a_denial_by_a_handler_is_recorded, 0, 3);
     tcase_add_test(tcase, the_default_names_new_credentials_and_the_holders_of_tokens);
     tcase_add_test(tcase, levels_add_the_objects);
     tcase_add_test(tcase, a_watch_is_recorded_when_it_starts_and_when_it_ends);
