@@ -21,7 +21,8 @@
 /* A distinct layer of the load. */
 struct commit_layer {
     struct layer_info info;
-    bool is_new; /* Unpacked in the temporary directory as "layer-<hex>". */
+    bool is_new;     /* Unpacked in the temporary directory as "layer-<hex>". */
+    bool was_stored; /* With `is_new`, the stored copy is damaged. */
 };
 
 struct commit {
@@ -31,6 +32,7 @@ struct commit {
     const struct plan *plan;
     const struct image_load_options *options;
     struct image_strings *warnings;
+    struct image_strings held;
     uint64_t bytes_left;
     bool is_limited_by_disk;
     struct commit_layer *layers;
@@ -90,7 +92,7 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
     return -1;
 }
 
-/* Returns true if a stored image already pairs this blob with this diff ID. */
+/* Returns true if a stored image already pairs this blob with this diff ID. Requires `fast`. */
 static bool is_known_pair(const struct commit *commit, const struct plan_layer *layer)
 {
     for (size_t i = 0; i < commit->store->index.count; i++) {
@@ -116,7 +118,9 @@ static int verify_layer(const struct commit *commit, const struct plan_layer *la
     int fd = open_blob(commit, layer, error);
     if (fd < 0)
         return -1;
+    pthread_mutex_lock(&commit->store->fast);
     bool is_known = layer->file == NULL && is_known_pair(commit, layer);
+    pthread_mutex_unlock(&commit->store->fast);
     int result = is_known ? 0
                           : layer_diff_id(fd, &commit->options->limits, commit->options->cancelled,
                                           diff_id, error);
@@ -131,6 +135,14 @@ static bool is_intact(const struct commit *commit, const struct layer_info *info
     return layer_check(fd, info->size_bytes, IMAGE_CHECK_ALL, commit->options->cancelled);
 }
 
+static void hold_pair(struct commit *commit, const char *digest, const char *other)
+{
+    pthread_mutex_lock(&commit->store->slow);
+    store_hold(commit->store, &commit->held, digest);
+    store_hold(commit->store, &commit->held, other);
+    pthread_mutex_unlock(&commit->store->slow);
+}
+
 static int prepare_layer(struct commit *commit, const struct plan_layer *layer, struct error *error)
 {
     struct commit_layer entry = {.is_new = false};
@@ -139,9 +151,11 @@ static int prepare_layer(struct commit *commit, const struct plan_layer *layer, 
         return error_set(error, ERROR_CORRUPT,
                          "the archive is truncated or incomplete: layer %s is missing",
                          layer->digest);
+    hold_pair(commit, layer->digest, layer->diff_id);
     if (find_layer(commit, layer->diff_id) != NULL)
         return verify_layer(commit, layer, error);
     int result = store_layer_info(commit->store, layer->diff_id, &entry.info, error);
+    entry.was_stored = result == 0;
     if (result == 0 && (layer->file == NULL || is_intact(commit, &entry.info))) {
         result = verify_layer(commit, layer, error);
     } else {
@@ -171,10 +185,11 @@ static int prepare(struct commit *commit, struct error *error)
         for (size_t j = 0; j < image->layers_count; j++)
             if (prepare_layer(commit, &image->layers[j], error) < 0)
                 return -1;
+        hold_pair(commit, image->id, image->manifest_digest);
         if (write_manifest(commit, image, error) < 0)
             return -1;
     }
-    return store_sync(commit->store, error);
+    return 0;
 }
 
 /* Moves a verified blob into the store. Replaces an existing copy, which may be corrupt. */
@@ -217,7 +232,11 @@ static int publish_layer(struct commit *commit, const struct commit_layer *layer
                          struct error *error)
 {
     char name[80];
-    if (!layer->is_new)
+    struct layer_info info;
+    /* A pull may have stored the layer meanwhile. */
+    if (!layer->is_new ||
+        (!layer->was_stored &&
+         store_layer_info(commit->store, layer->info.diff_id, &info, &ERROR_INIT) == 0))
         return 0;
     layer_tmp_name(layer->info.diff_id, name);
     return unpacked_publish(commit->store, commit->dir_fd, name, layer->info.diff_id, error);
@@ -277,52 +296,47 @@ static int open_layer(void *context, size_t index, const char **ret_digest, stru
     return fd >= 0 ? fd : open_blob(opener->commit, layer, error);
 }
 
-/* Adds the plan's images to a copy of the index. The caller frees the copy, even on failure. */
-static int extend_index(struct commit *commit, struct index *ret_index, struct error *error)
+static int extend_index(struct commit *commit, struct error *error)
 {
+    MEM_AUTO struct index_image *entries = MEM_NEW_ARRAY(struct index_image, commit->plan->count);
+    struct index index;
+    size_t count = 0;
     int result = 0;
-    image_index_copy(&commit->store->index, ret_index);
-    for (size_t i = 0; result == 0 && i < commit->plan->count; i++) {
-        struct index_image entry;
-        struct opener opener = {.commit = commit, .image = &commit->plan->items[i]};
-        fill_entry(commit, opener.image, &entry);
-        result =
-            store_fix_up_layers(commit->store, &entry, commit->options, open_layer, &opener, error);
-        if (result == 0)
-            image_index_add(ret_index, &entry);
-        else
-            index_image_fini(&entry);
+    for (; result == 0 && count < commit->plan->count; count++) {
+        struct opener opener = {.commit = commit, .image = &commit->plan->items[count]};
+        fill_entry(commit, opener.image, &entries[count]);
+        result = store_fix_up_layers(commit->store, &entries[count], commit->options, open_layer,
+                                     &opener, &commit->held, error);
     }
-    return result;
+    /* Only now, because the index may change during a fix-up. */
+    image_index_copy(&commit->store->index, &index);
+    for (size_t i = 0; i < count; i++)
+        image_index_add(&index, &entries[i]);
+    if (result == 0)
+        return store_replace_index(commit->store, &index, NULL, error);
+    image_index_fini(&index);
+    return -1;
 }
 
-static int commit_all(struct commit *commit, struct error *error)
+static int commit_all(struct commit *commit, unsigned sync_failures_count, struct error *error)
 {
-    struct index index;
-    if (prepare(commit, error) < 0)
-        return -1;
-    struct error publish_error = ERROR_INIT;
-    int result = publish(commit, &publish_error);
-    if (result == 0) {
-        result = extend_index(commit, &index, &publish_error);
-        if (result == 0)
-            result = store_replace_index(commit->store, &index, NULL, &publish_error);
-        else
-            image_index_fini(&index);
-    }
-    if (result < 0) {
-        /* Remove the published files, which no index references. */
-        uint64_t freed_bytes = 0;
-        struct error ignored = ERROR_INIT;
-        (void)store_sweep(commit->store, &freed_bytes, &ignored);
-        *error = publish_error;
-    }
+    struct image_store *store = commit->store;
+    const bool is_unpacked = prepare(commit, error) == 0;
+    pthread_mutex_lock(&store->slow);
+    const bool is_synced = is_unpacked &&
+                           store_check_syncs(store, sync_failures_count, error) == 0 &&
+                           store_sync(store, error) == 0;
+    const int result = is_synced && publish(commit, error) == 0 ? extend_index(commit, error) : -1;
+    store_drop_holds(store, &commit->held);
+    if (is_synced && result < 0) /* Remove the published files, which no index references. */
+        (void)store_sweep(store, &(uint64_t){0}, &ERROR_INIT);
+    (void)store_unlock(store, &ERROR_INIT);
     return result;
 }
 
 int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
                  const struct plan *plan, const struct image_load_options *options,
-                 struct image_strings *warnings, struct error *error)
+                 unsigned sync_failures_count, struct image_strings *warnings, struct error *error)
 {
     struct commit commit = {
         .store = store,
@@ -333,7 +347,9 @@ int store_commit(struct image_store *store, int dir_fd, const struct bundle *bun
         .warnings = warnings,
         .bytes_left = options->limits.unpacked_bytes_max,
     };
-    int result = commit_all(&commit, error);
+    pthread_mutex_lock(&store->loading);
+    int result = commit_all(&commit, sync_failures_count, error);
+    pthread_mutex_unlock(&store->loading);
     mem_free(commit.layers);
     return result;
 }

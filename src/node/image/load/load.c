@@ -116,14 +116,9 @@ static int add_images(struct image_load *load, struct image_load_result *ret_res
     int verdict = plan_create(bundle, options, &plan, &result.warnings, error);
     if (verdict == 0 && options->namespace_name != NULL)
         verdict = plan_assign_namespace(bundle, &plan, options, &result.references, error);
-    if (verdict == 0) {
-        pthread_mutex_lock(&load->store->slow);
-        verdict = store_check_syncs(load->store, load->sync_failures_count, error);
-        if (verdict == 0)
-            verdict = store_commit(load->store, bundle->dir_fd, bundle, &plan, options,
-                                   &result.warnings, error);
-        pthread_mutex_unlock(&load->store->slow);
-    }
+    if (verdict == 0)
+        verdict = store_commit(load->store, bundle->dir_fd, bundle, &plan, options,
+                               load->sync_failures_count, &result.warnings, error);
     if (verdict == 0 && options->namespace_name == NULL)
         report(&plan, &result.references);
     plan_fini(&plan);

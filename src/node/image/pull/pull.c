@@ -352,10 +352,9 @@ static int add_to_index(struct pull *pull, struct error *error)
     struct index index;
     struct index_image entry;
     struct image_store *store = pull->store;
+    struct image_strings held = {.items = NULL};
     pthread_mutex_lock(&store->slow);
     int result = sync_layers(pull, error);
-    if (result == 0)
-        result = announce(pull, error);
     /* Store the multi-platform index too, because peers with another architecture need it. */
     if (result == 0 && pull->index_digest[0] != '\0')
         result = write_blob(pull, &pull->index_text, pull->index_digest, error);
@@ -367,7 +366,9 @@ static int add_to_index(struct pull *pull, struct error *error)
         result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0) {
         fill_entry(pull, &entry);
-        result = store_fix_up_layers(store, &entry, &pull->options, open_layer, pull, error);
+        result = store_fix_up_layers(store, &entry, &pull->options, open_layer, pull, &held, error);
+        if (result == 0)
+            result = announce(pull, error);
         if (result < 0 || pull->source == &repair_source)
             index_image_fini(&entry);
     }
@@ -376,7 +377,8 @@ static int add_to_index(struct pull *pull, struct error *error)
         image_index_add(&index, &entry);
         result = store_replace_index(store, &index, NULL, error);
     }
-    pthread_mutex_unlock(&store->slow);
+    store_drop_holds(store, &held);
+    (void)store_unlock(store, &ERROR_INIT);
     return result;
 }
 

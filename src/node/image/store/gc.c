@@ -85,8 +85,8 @@ static int sweep_blob(struct image_store *store, const char *name, uint64_t *fre
 }
 
 /* Moves the layer to tmp/ before deleting it, so that a half-deleted layer never looks valid. */
-static int sweep_layer(struct image_store *store, const char *name, uint64_t *freed_bytes,
-                       struct error *error)
+static int sweep_layer(struct image_store *store, const char *name, bool defers,
+                       uint64_t *freed_bytes, struct error *error)
 {
     char tmp_name[48];
     char digest[IMAGE_DIGEST_BYTES_MAX] = "sha256:";
@@ -99,7 +99,9 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
     store_tmp_name(store, "dead", tmp_name);
     if (renameat(store->layers_fd, name, store->tmp_fd, tmp_name) < 0)
         return error_set_errno(error, errno, "cannot remove layer %s", name);
-    if (dirtree_remove(store->tmp_fd, tmp_name) < 0)
+    if (defers)
+        image_strings_add(&store->swept, tmp_name);
+    else if (dirtree_remove(store->tmp_fd, tmp_name) < 0)
         return error_set_errno(error, errno, "cannot remove layer %s", name);
     *freed_bytes += info.size_bytes;
     return 0;
@@ -138,7 +140,7 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
             (layers && is_kept_layer(store, name)))
             continue;
         if (!may_be_mounted)
-            result = layers ? sweep_layer(store, name, freed_bytes, error)
+            result = layers ? sweep_layer(store, name, what == SWEEP_LAYERS, freed_bytes, error)
                             : sweep_blob(store, name, freed_bytes, error);
         else if (layer_set_aside(store, name) < 0)
             result = error_set_errno(error, errno, "cannot rename layer %s", name);
@@ -168,13 +170,45 @@ static int sweep_parts(struct image_store *store, struct error *error)
     return 0;
 }
 
+void store_hold(struct image_store *store, struct image_strings *held, const char *digest)
+{
+    if (image_strings_contain(held, digest))
+        return;
+    holds_add(&store->holds, digest);
+    image_strings_add(held, digest);
+}
+
+void store_drop_holds(struct image_store *store, struct image_strings *held)
+{
+    for (size_t i = 0; i < held->count; i++)
+        holds_drop(&store->holds, held->items[i]);
+    image_strings_fini(held);
+}
+
+int store_unlock(struct image_store *store, struct error *error)
+{
+    struct image_strings swept = store->swept;
+    int result = 0;
+    store->swept = (struct image_strings){.items = NULL};
+    pthread_mutex_unlock(&store->slow);
+    if (swept.count == 0)
+        return 0;
+    for (size_t i = 0; i < swept.count; i++)
+        if (dirtree_remove(store->tmp_fd, swept.items[i]) < 0)
+            result = error_set_errno(error, errno, "cannot remove layer tmp/%s", swept.items[i]);
+    image_strings_fini(&swept);
+    pthread_mutex_lock(&store->slow);
+    store_sweep_files(store); /* The layers had links to them. */
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
 int image_store_clean(struct image_store *store, struct error *error)
 {
     uint64_t freed_bytes = 0;
     pthread_mutex_lock(&store->slow);
     int result = store_sweep(store, &freed_bytes, error);
-    pthread_mutex_unlock(&store->slow);
-    return result;
+    return store_unlock(store, error) < 0 ? -1 : result;
 }
 
 int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error)
@@ -244,14 +278,23 @@ static int collect(struct image_store *store, const char *prefetched, uint64_t *
     return store_sweep(store, freed_bytes, error);
 }
 
+static int lock_and_collect(struct image_store *store, const char *prefetched,
+                            uint64_t *freed_bytes, struct error *error)
+{
+    pthread_mutex_lock(&store->slow);
+    int result = collect(store, prefetched, freed_bytes, error);
+    if (store_unlock(store, error) < 0)
+        result = -1;
+    pthread_mutex_lock(&store->slow);
+    store_keep_reserve(store);
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
 int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct error *error)
 {
     uint64_t freed_bytes = 0;
-    pthread_mutex_lock(&store->slow);
-    int result = collect(store, NULL, &freed_bytes, error);
-    store_keep_reserve(store);
-    pthread_mutex_unlock(&store->slow);
-    if (result < 0)
+    if (lock_and_collect(store, NULL, &freed_bytes, error) < 0)
         return error_prefix(error, "cannot delete unused images");
     if (ret_freed_bytes != NULL)
         *ret_freed_bytes = freed_bytes;
@@ -262,11 +305,7 @@ int image_store_remove_prefetched(struct image_store *store, const char *manifes
                                   struct error *error)
 {
     uint64_t freed_bytes = 0;
-    pthread_mutex_lock(&store->slow);
-    int result = collect(store, manifest_digest, &freed_bytes, error);
-    store_keep_reserve(store);
-    pthread_mutex_unlock(&store->slow);
-    return result;
+    return lock_and_collect(store, manifest_digest, &freed_bytes, error);
 }
 
 /* ---- Pruning */

@@ -18,6 +18,7 @@ struct fixup {
     struct image_store *store;
     struct index_image *entry;
     const struct image_load_options *options;
+    struct image_strings *held;
     fixup_open *open_layer;
     void *context;
     struct buf chain; /* The diff IDs up to the current layer. */
@@ -61,18 +62,24 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
     if (source.fd < 0)
         return -1;
     store_tmp_name(store, "settle", tmp_name);
+    const unsigned sync_failures_count = atomic_load(&store->sync_failures_count);
+    pthread_mutex_unlock(&store->slow);
     int result = unpacked_create(store->tmp_fd, tmp_name, &source, fixup->options, &bytes_left,
                                  &info, &warnings, error);
     image_strings_fini(&warnings);
     fd_close(source.fd);
+    pthread_mutex_lock(&store->slow);
+    if (result == 0)
+        result = store_check_syncs(store, sync_failures_count, error);
     if (result == 0)
         result = store_sync(store, error);
-    if (result == 0)
+    /* Another pull may have stored the same copy meanwhile. */
+    if (result == 0 && store_layer_info(store, name, &info, &ERROR_INIT) < 0)
         result = unpacked_publish(store, store->tmp_fd, tmp_name, name, error);
     if (result == 0 && fsync(store->layers_fd) < 0)
         result = error_set_errno(error, errno, "cannot sync the image store");
-    /* Cleans up after a failure. On success, the directory was renamed. */
-    (void)dirtree_remove(store->tmp_fd, tmp_name);
+    if (faccessat(store->tmp_fd, tmp_name, F_OK, 0) == 0)
+        image_strings_add(&store->swept, tmp_name);
     return result;
 }
 
@@ -87,6 +94,7 @@ static int fix_up_layer(struct fixup *fixup, size_t index, struct error *error)
     if (fixup->below_count > 0 &&
         unpacked_needs_below(fixup->store, layer->digest, fixup->below_fds, fixup->below_count)) {
         digest_of(fixup->chain.data, fixup->chain.size_bytes, name);
+        store_hold(fixup->store, fixup->held, name);
         if (store_layer_info(fixup->store, name, &info, &ignored) < 0 &&
             unpack_again(fixup, index, name, error) < 0)
             return error_prefix(error, "layer %s", layer->digest);
@@ -97,17 +105,20 @@ static int fix_up_layer(struct fixup *fixup, size_t index, struct error *error)
 
 int store_fix_up_layers(struct image_store *store, struct index_image *entry,
                         const struct image_load_options *options, fixup_open *open_layer,
-                        void *context, struct error *error)
+                        void *context, struct image_strings *held, struct error *error)
 {
     struct fixup fixup = {.store = store,
                           .entry = entry,
                           .options = options,
+                          .held = held,
                           .open_layer = open_layer,
                           .context = context,
                           .root_fds = MEM_NEW_ARRAY(int, entry->layers_count + 1),
                           .below_fds = MEM_NEW_ARRAY(int, entry->layers_count + 1)};
     int result = 0;
     size_t opened_count = 0;
+    for (size_t i = 0; i < entry->blobs_count; i++)
+        store_hold(store, held, entry->blobs[i].digest);
     for (; result == 0 && opened_count < entry->layers_count; opened_count++) {
         fixup.root_fds[opened_count] = -1;
         result = fix_up_layer(&fixup, opened_count, error);

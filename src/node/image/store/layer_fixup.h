@@ -12,9 +12,10 @@ typedef int fixup_open(void *context, size_t index, const char **ret_digest, str
 
 /* Replaces each layer of `entry` whose contents depend on lower layers with a fixed copy. Call it
  * after storing the layers under their diff IDs, and before adding the entry to the index. Requires
- * the `slow` lock. */
+ * the `slow` lock, but releases it while it unpacks. The caller must have holds on the layers.
+ * Those on the blobs and the copies are added to `held`. */
 int store_fix_up_layers(struct image_store *store, struct index_image *entry,
                         const struct image_load_options *options, fixup_open *open_layer,
-                        void *context, struct error *error);
+                        void *context, struct image_strings *held, struct error *error);
 
 #endif

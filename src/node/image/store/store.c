@@ -213,6 +213,7 @@ static int open_with(int (*open_parts)(struct image_store *store, const char *ro
     struct image_store *store = MEM_NEW(struct image_store);
     store->lock_fd = store->root_fd = store->blobs_fd = store->files_fd = store->partial_fd = -1;
     store->layers_fd = store->pins_fd = store->tmp_fd = -1;
+    ASSERT(pthread_mutex_init(&store->loading, NULL) == 0);
     ASSERT(pthread_mutex_init(&store->slow, NULL) == 0);
     ASSERT(pthread_mutex_init(&store->fast, NULL) == 0);
     holds_init(&store->holds);
@@ -251,6 +252,7 @@ void image_store_close(struct image_store *store)
     image_index_fini(&store->index);
     store_free_pins(store);
     holds_fini(&store->holds);
+    pthread_mutex_destroy(&store->loading);
     pthread_mutex_destroy(&store->slow);
     pthread_mutex_destroy(&store->fast);
     mem_free(store->layers_path);

@@ -27,14 +27,16 @@ struct pin {
 
 /* `index` always matches index.json. The `slow` mutex protects changes to blobs/, layers/ and
  * index.json. The `fast` mutex protects `index` and `pins`, and is never held during a disk sync.
- * Lock `slow` before `fast`. */
+ * Every pull needs `slow`, so it is not held while a layer is unpacked or collected. Loads hold
+ * `loading`, because each may use all free space. Lock `loading`, then `slow`, then `fast`. */
 struct image_store {
     char *root_path, *layers_path;
     int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd, files_fd, partial_fd;
-    pthread_mutex_t slow, fast;
+    pthread_mutex_t loading, slow, fast;
     struct index index;
-    bool has_unsynced_layers; /* Protected by `slow`. */
-    bool has_damaged_layers;  /* Likewise. A failed sync could not delete them. */
+    bool has_unsynced_layers;   /* Protected by `slow`. */
+    bool has_damaged_layers;    /* Likewise. A failed sync could not delete them. */
+    struct image_strings swept; /* Likewise. The layers in tmp/ for store_unlock() to delete. */
     atomic_uint sync_failures_count;
     struct pin *pins; /* Sorted by name. */
     size_t pins_count, pins_capacity;
@@ -78,18 +80,25 @@ int store_read_pins(struct image_store *store, struct error *error);
 bool store_has_unindexed_pin(struct image_store *store);
 void store_free_pins(struct image_store *store);
 
-/* load/commit.c: adds the plan's images to the store. Requires `slow`. `dir_fd` is the bundle's
- * temporary directory. */
+/* load/commit.c: adds the plan's images to the store. `dir_fd` is the bundle's
+ * temporary directory, and `sync_failures_count` is from before it was written. */
 int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
                  const struct plan *plan, const struct image_load_options *options,
-                 struct image_strings *warnings, struct error *error);
+                 unsigned sync_failures_count, struct image_strings *warnings, struct error *error);
 /* unpacked.c: reads a stored layer's layer.json. Fails with ERROR_NOT_FOUND if the layer is
  * absent. */
 int store_layer_info(const struct image_store *store, const char *diff_id,
                      struct layer_info *ret_info, struct error *error);
 
-/* gc.c: deletes blobs and layers that the index does not reference. Requires `slow`. */
+/* gc.c: deletes blobs and layers that the index does not reference. Requires `slow`, which
+ * store_unlock() must release. */
 int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error);
+/* gc.c: releases `slow`, and then deletes the files of the layers that were swept. */
+int store_unlock(struct image_store *store, struct error *error);
+/* gc.c: keeps a blob or layer while `slow` is released, and adds it to `held`. Requires `slow`. */
+void store_hold(struct image_store *store, struct image_strings *held, const char *digest);
+/* gc.c: ends these holds, and frees the list. */
+void store_drop_holds(struct image_store *store, struct image_strings *held);
 /* gc.c: deletes the layers that the index does not reference, even those of running pulls. Only
  * these layers can be missing from the disk. If pods may be using them, they are only renamed.
  * Requires `slow`. */

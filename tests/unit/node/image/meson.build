@@ -7,6 +7,7 @@ foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'],
   test('node/image/' + row[0],
     executable('test_image_' + row[0], 'test_' + row[0] + '.c', link_with: image_fixture, c_args: gnu_source,
       dependencies: image_test_deps + {'crash': [worker_threads_dep], 'pull': [fake_clock_dep]}.get(row[0], []),
-      link_args: {'pull': ['-Wl,--wrap=syncfs,--wrap=fd_read_full'], 'planted': ['-Wl,--wrap=worker_start']}.get(row[0], [])),
+      link_args: {'pull': ['-Wl,--wrap=syncfs,--wrap=fd_read_full'], 'planted': ['-Wl,--wrap=worker_start'],
+        'store': ['-Wl,--wrap=worker_start,--wrap=dirtree_remove']}.get(row[0], [])),
     suite: row[1], timeout: 180)
 endforeach

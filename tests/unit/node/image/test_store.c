@@ -8,8 +8,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "tests/unit/node/image/image_fixture.h"
+#include "worker/worker.h"
 
 static void write_text(const char *path, const char *text)
 {
@@ -393,6 +395,57 @@ START_TEST(threads_may_load_find_pin_and_collect_at_once)
 }
 END_TEST
 
+/* Is collected whenever a layer is unpacked or deleted, which deadlocks if its lock is held. */
+static struct image_store *busy_store;
+static unsigned interruptions_count;
+
+static void interrupt_if(bool is_slow)
+{
+    if (busy_store == NULL || !is_slow)
+        return;
+    interruptions_count++;
+    collect(busy_store);
+}
+
+__typeof__(worker_start) __real_worker_start, __wrap_worker_start;
+int __wrap_worker_start(const struct worker_options *options, struct worker_process *ret_process,
+                        struct error *error)
+{
+    interrupt_if(string_equal(options->kind->name, "unpack"));
+    return __real_worker_start(options, ret_process, error);
+}
+
+__typeof__(dirtree_remove) __real_dirtree_remove, __wrap_dirtree_remove;
+int __wrap_dirtree_remove(int dir_fd, const char *name)
+{
+    interrupt_if(string_has_prefix(name, "dead"));
+    return __real_dirtree_remove(dir_fd, name);
+}
+
+/* The upper layers are unpacked twice, because they inherit the mode of their directory. */
+START_TEST(the_store_is_usable_while_layers_are_unpacked_and_deleted)
+{
+    struct parcel parcel = {.count = 0};
+    struct buf layers[] = {MAKE_TAR({'d', "tmp", NULL, 01777, 0, 0, 0, NULL, NULL, 0}),
+                           MAKE_TAR(FILE_OF("tmp/a", "1")), MAKE_TAR(FILE_OF("tmp/b", "2"))};
+    (void)oci_layout(&parcel,
+                     &(struct recipe){.layers = layers, .layers_count = 3, .ref_name = "web:1"});
+    busy_store = fixture_store();
+    must_load(busy_store, parcel_tar(&parcel));
+    ck_assert_uint_eq(interruptions_count, 5);
+    expect_objects(5, 5);
+    ck_assert_int_eq(image_store_remove(busy_store, "web:1", &fixture_error), 0);
+    collect(busy_store);
+    ck_assert_uint_eq(interruptions_count, 10);
+    expect_objects(0, 0);
+    image_store_close(busy_store);
+    busy_store = NULL;
+    parcel_fini(&parcel);
+    for (size_t i = 0; i < ARRAY_LENGTH(layers); i++)
+        buf_fini(&layers[i]);
+}
+END_TEST
+
 START_TEST(the_lock_is_not_inherited_across_exec)
 {
     struct image_store *store = fixture_store();
@@ -425,6 +478,7 @@ int main(void)
     tcase_add_test(cases, many_pins_stay_sorted);
     tcase_add_test(cases, debris_is_collected);
     tcase_add_test(cases, threads_may_load_find_pin_and_collect_at_once);
+    tcase_add_test(cases, the_store_is_usable_while_layers_are_unpacked_and_deleted);
     tcase_add_test(cases, the_lock_is_not_inherited_across_exec);
     return fixture_run(cases, "node/image/store");
 }
