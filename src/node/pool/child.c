@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
@@ -74,11 +75,27 @@ static pid_t fork_child(int (*run)(void *context), void *context)
     return pid;
 }
 
-struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
-                                    void (*done)(void *context, int result), void *context)
+/* /proc/self/exe is this build even after an upgrade. */
+static pid_t execute_child(const char *role, int input_fd)
 {
-    errno = EAGAIN;
-    const pid_t pid = children_count < CHILDREN_MAX ? fork_child(run, context) : -1;
+    char program[] = "shoal";
+    char *const argv[] = {program, (char *)(uintptr_t)role, NULL};
+    posix_spawn_file_actions_t actions;
+    pid_t pid = -1;
+    ASSERT(posix_spawn_file_actions_init(&actions) == 0);
+    int errnum = posix_spawn_file_actions_adddup2(&actions, input_fd, STDIN_FILENO);
+    if (errnum == 0)
+        errnum = posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    if (errnum == 0)
+        errnum = posix_spawn(&pid, "/proc/self/exe", &actions, NULL, argv, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    errno = errnum;
+    return errnum == 0 ? pid : -1;
+}
+
+static struct pool_child *watch_child(uv_loop_t *loop, pid_t pid, int (*run)(void *context),
+                                      void (*done)(void *context, int result), void *context)
+{
     const int pid_fd = pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
     if (pid_fd < 0 && pid > 0)
         (void)kill(pid, SIGKILL); /* It stays a zombie, because waiting might block. */
@@ -93,6 +110,22 @@ struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
     LIST_INSERT_HEAD(&children, child, link);
     children_count++;
     return child;
+}
+
+struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
+                                    void (*done)(void *context, int result), void *context)
+{
+    errno = EAGAIN;
+    const pid_t pid = children_count < CHILDREN_MAX ? fork_child(run, context) : -1;
+    return watch_child(loop, pid, run, done, context);
+}
+
+struct pool_child *pool_child_execute(uv_loop_t *loop, const char *role, int input_fd,
+                                      void (*done)(void *context, int result), void *context)
+{
+    errno = EAGAIN;
+    const pid_t pid = children_count < CHILDREN_MAX ? execute_child(role, input_fd) : -1;
+    return watch_child(loop, pid, NULL, done, context);
 }
 
 void pool_child_cancel(struct pool_child *child)

@@ -345,7 +345,6 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     deadlines_init(&runtime->deadlines, loop);
     runtime->worker = (struct worker){.loop = loop, .queue = POOL_PODS};
     runtime->background = (struct worker){.loop = loop, .queue = POOL_BACKGROUND};
-    runtime->volume_worker = (struct worker){.loop = loop, .queue = POOL_VOLUMES};
     runtime->open_handles = 1;
     deadline_init(&runtime->dirty_timer, status_flush, runtime);
     deadline_init(&runtime->link_retry, on_link_retry, runtime);
@@ -440,13 +439,11 @@ void runtime_close(struct runtime *runtime)
     worker_close(&runtime->worker);
     worker_close(&runtime->background);
     struct managed_pod *pod;
-    RB_FOREACH (pod, pod_tree, &runtime->pods)
-        volume_job_cancel(pod);
-    worker_close(&runtime->volume_worker);
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         managed_pod_free(pod);
     tcp_parsers_free(runtime->parsers);
     host_paths_close(runtime);
+    volume_jobs_close(runtime);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);
     deadline_cancel(&runtime->deadlines, &runtime->link_retry);
     deadline_cancel(&runtime->deadlines, &runtime->adopt_timer);

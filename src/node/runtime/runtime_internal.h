@@ -156,7 +156,7 @@ struct managed_pod {
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
      * only the worker thread may access it. */
     struct address worker_address;
-    struct volume_job *volume_job;                /* Posted and not yet done; may be NULL. */
+    struct volume_job *volume_job;                /* In progress; may be NULL. */
     struct host_paths *host_paths;                /* Likewise. */
     enum { CUT_NOT, CUT_KILLED, CUT_EXITED } cut; /* See runtime_cut_off_pod(). */
     pid_t pause_pid;
@@ -247,7 +247,6 @@ struct runtime {
     struct deadline dirty_timer;
     struct seccomp_cache *seccomp;
     struct worker background; /* Runs slow disk work that nothing waits for. */
-    struct worker volume_worker;
     struct deadline eviction_timer;
     uint32_t eviction_interval_ms;
     struct eviction eviction;
@@ -478,14 +477,17 @@ void usage_on_timer(void *user);
 /* ingress_proxy.c: sends the ingress proxy settings to the shim. `user` is the runtime. */
 void ingress_proxy_send_config(void *user);
 
-/* storage/volume_job.c: returns a job that seeds the pod's volumes and applies its fsGroup, or NULL
- * if there is nothing to do. Worker thread only. */
-struct volume_job *volume_job_new(struct managed_pod *pod);
-void volume_job_free(struct volume_job *job); /* Accepts NULL. */
-/* Takes ownership of the job and runs it on another thread. Then calls managed_pod_prepared(),
- * unless the job was canceled. */
-void volume_job_post(struct volume_job *job);
+/* storage/volume_job.c: returns the limits of the process that prepares the pod's volumes, which
+ * are the highest of its containers. */
+struct runtime_resources volume_job_limits(const struct runtime_pod *pod);
+/* Worker thread only. */
+int volume_job_create_cgroup(const struct managed_pod *pod, const struct runtime_resources *limits,
+                             struct error *error);
+/* Calls `done`, at once if there is nothing to do, with NULL on success. */
+void volume_job_begin(struct managed_pod *pod,
+                      void (*done)(struct managed_pod *pod, const struct error *error));
 void volume_job_cancel(struct managed_pod *pod);
+void volume_jobs_close(const struct runtime *runtime);
 
 /* storage/trash.c: deletes discarded directories in the background. */
 void runtime_empty_trash(struct runtime *runtime);

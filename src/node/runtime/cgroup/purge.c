@@ -11,6 +11,7 @@
 #include "dirtree/dirtree.h"
 #include "src/node/runtime/cgroup/groups_internal.h"
 #include "src/node/runtime/cgroup/kill.h"
+#include "src/node/runtime/storage/volume_process.h"
 
 #define POLL_MS 20
 /* How long killed processes may take to exit. Only a process that is stuck in the kernel takes
@@ -104,6 +105,7 @@ int runtime_purge(const char *cgroup_parent, const char *run_dir, uint32_t grace
     int result = 0, run_fd = open(run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (run_fd < 0)
         return errno == ENOENT ? 0 : error_set_errno(error, errno, "cannot open %s", run_dir);
+    (void)unlinkat(run_fd, VOLUME_PROCESS_LOCK, 0);
     if (dirtree_remove(run_fd, "shim") < 0)
         result = error_set_errno(error, errno, "cannot remove %s/shim", run_dir);
     close(run_fd);

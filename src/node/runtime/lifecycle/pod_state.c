@@ -125,7 +125,7 @@ static void sandbox_failed(struct managed_pod *pod, const struct error *error)
     managed_pod_clear(pod);
 }
 
-static void on_host_paths(struct managed_pod *pod, const struct error *error)
+static void on_volumes_ready(struct managed_pod *pod, const struct error *error)
 {
     if (error != NULL) {
         sandbox_failed(pod, error);
@@ -133,6 +133,14 @@ static void on_host_paths(struct managed_pod *pod, const struct error *error)
     }
     pod->stage = POD_PAUSE;
     call_start_pod(pod);
+}
+
+static void on_host_paths(struct managed_pod *pod, const struct error *error)
+{
+    if (error != NULL)
+        sandbox_failed(pod, error);
+    else
+        volume_job_begin(pod, on_volumes_ready);
 }
 
 void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct error *error)

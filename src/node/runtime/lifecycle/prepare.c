@@ -28,9 +28,8 @@ struct prepare_pod_job {
     struct managed_pod *pod;
     uint32_t epoch;
     bool is_new;
-    struct runtime_resources resources;
+    struct runtime_resources resources, volume_limits;
     struct buf contents; /* The spec of a new pod, or else the record. */
-    struct volume_job *volume_job;
     struct error error;
     bool failed;
 };
@@ -96,21 +95,15 @@ static void run_prepare_pod(struct worker_job *worker_job)
         job->failed || create_directories(pod, &job->error) < 0 ||
         log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
         write_etc_if_unattached(pod, &job->error) < 0 ||
-        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->resources, &job->error) < 0;
-    if (!job->failed)
-        job->volume_job = volume_job_new(pod);
+        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->resources, &job->error) < 0 ||
+        volume_job_create_cgroup(pod, &job->volume_limits, &job->error) < 0;
 }
 
 static void done_prepare_pod(struct worker_job *worker_job, bool closing)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
-    if (!closing && job->volume_job != NULL && job->pod->epoch == job->epoch) {
-        volume_job_post(job->volume_job);
-    } else {
-        volume_job_free(job->volume_job);
-        if (!closing)
-            managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
-    }
+    if (!closing)
+        managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
     buf_fini(&job->contents);
     mem_free(job);
 }
@@ -139,6 +132,7 @@ void job_prepare_pod(struct managed_pod *pod)
     job->epoch = pod->epoch;
     job->is_new = !pod->stored;
     job->resources = pod->spec.resources;
+    job->volume_limits = volume_job_limits(&pod->spec);
     if (job->is_new)
         encode_spec(pod, &job->contents);
     else

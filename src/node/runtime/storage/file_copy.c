@@ -1,5 +1,6 @@
 /* The index is in the volume, so that it follows the data through moves, replicas and backups. It
  * is {"files": {PATH: HASH}, "kept": {PATH: HASH}, "versions": {"CONTAINER:SUB_PATH": HASH}}.
+ * During a copy, it also has "pending": {PATH: HASH, or null for a deletion}.
  * Containers can change it and everything around it, so all paths are resolved inside the volume.
  */
 #include "src/node/runtime/storage/file_copy.h"
@@ -34,13 +35,9 @@
 #define COPY_SKIPPED_NAME     "skipped"
 #define COPY_PREVIOUS_NAME    "previous"
 #define COPY_CHUNK_BYTES      ((size_t)1 << 20)
-#define COPY_TEXT_BYTES_MAX   ((size_t)32 << 20)
+#define COPY_TEXT_BYTES_MAX   ((size_t)64 << 20)
 #define COPY_DEPTH_MAX        256
 #define COPY_REPORT_BYTES_MAX 256
-/* These bound the time on the thread that all pods share. */
-#define COPY_ASIDE_MAX        100
-#define COPY_FILES_MAX        100000
-#define COPY_HASHED_BYTES_MAX ((uint64_t)64 << 30)
 
 struct copying {
     const struct file_copy *copy;
@@ -49,7 +46,6 @@ struct copying {
     json_t *files;      /* The same for what was copied earlier. */
     json_t *kept;       /* Where that was skipped: the hash of the last real copy, or null. */
     const char *from;   /* The directory with the wanted files. */
-    uint64_t hashed_bytes;
     bool has_deleted_previous;
     int volume_fd, state_fd;
     uint32_t uid, gid;
@@ -72,32 +68,24 @@ static json_t *hash_text(const void *data, size_t size_bytes, uint64_t seed)
     return json_sprintf("%016" PRIx64, hash64(data, size_bytes, seed));
 }
 
-static bool is_copy_canceled(const struct copying *copying)
-{
-    return atomic_load(copying->copy->seed.is_canceled);
-}
-
 /* Returns a new hash of a link's target, or of a file's contents and execute bit. Returns NULL for
  * anything else. */
-static json_t *hash_file(struct copying *copying, int path_fd, mode_t flipped)
+static json_t *hash_file(int path_fd, mode_t flipped)
 {
     char path[FD_PATH_BYTES_MAX], target[PATH_MAX];
     struct stat status;
     ssize_t size = readlinkat(path_fd, "", target, sizeof(target));
     if (size > 0)
         return hash_text(target, (size_t)size, S_IFLNK);
-    if (fstat(path_fd, &status) < 0 || !S_ISREG(status.st_mode) ||
-        (uint64_t)status.st_size > COPY_HASHED_BYTES_MAX - copying->hashed_bytes)
+    if (fstat(path_fd, &status) < 0 || !S_ISREG(status.st_mode))
         return NULL;
     size_t left_bytes = (size_t)status.st_size;
-    copying->hashed_bytes += left_bytes;
     fd_auto_t fd = open(fd_path(path_fd, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     MEM_AUTO char *chunk = MEM_NEW_ARRAY(char, min_u64(left_bytes + 1, COPY_CHUNK_BYTES));
     uint64_t hash = (status.st_mode ^ flipped) & S_IXUSR;
     do {
         const size_t chunk_bytes = min_u64(left_bytes, COPY_CHUNK_BYTES);
-        if (fd_read_full(fd, chunk, chunk_bytes) != (ssize_t)chunk_bytes ||
-            is_copy_canceled(copying))
+        if (fd_read_full(fd, chunk, chunk_bytes) != (ssize_t)chunk_bytes)
             return NULL;
         hash = hash64(chunk, chunk_bytes, hash);
         left_bytes -= chunk_bytes;
@@ -123,27 +111,16 @@ static int list_wanted(struct copying *copying, const char *path, const char *ke
         free(entries[i]);
         fd_auto_t fd = open(buf_text(&child), O_PATH | O_NOFOLLOW | O_CLOEXEC);
         struct stat status;
-        if (result < 0 || fstat(fd, &status) < 0 ||
-            json_object_size(copying->wanted) == COPY_FILES_MAX) {
+        if (result < 0 || fstat(fd, &status) < 0) {
             result = -1;
         } else if (S_ISDIR(status.st_mode)) {
             buf_append_byte(&child_key, '/');
             result = list_wanted(copying, buf_text(&child), buf_text(&child_key), depth + 1);
         } else {
-            result = json_object_set_new(copying->wanted, buf_text(&child_key),
-                                         hash_file(copying, fd, 0));
+            result = json_object_set_new(copying->wanted, buf_text(&child_key), hash_file(fd, 0));
         }
     }
     return result;
-}
-
-/* A parsed value takes far more memory than its text. */
-static bool has_few_values(const char *text)
-{
-    size_t count = 0;
-    for (; *text != '\0'; text++)
-        count += strchr(",[{", *text) != NULL;
-    return count <= (size_t)3 * COPY_FILES_MAX;
 }
 
 /* Returns a new index, which is empty if the volume has no valid one. */
@@ -151,11 +128,8 @@ static json_t *read_index(int volume_fd)
 {
     buf_auto_t text = BUF_INIT;
     fd_auto_t fd = root_open(volume_fd, FILE_COPY_STATE_NAME "/" COPY_INDEX_NAME, true);
-    json_t *index = read_regular(fd, &text) && has_few_values(buf_text(&text))
-                        ? json_loads(buf_text(&text), 0, NULL)
-                        : NULL;
+    json_t *index = read_regular(fd, &text) ? json_loads(buf_text(&text), 0, NULL) : NULL;
     if (json_is_object(json_object_get(index, "files")) &&
-        json_object_size(json_object_get(index, "files")) <= COPY_FILES_MAX &&
         json_is_object(json_object_get(index, "versions")))
         return index;
     json_decref(index);
@@ -249,7 +223,7 @@ static int stage_copy(const struct copying *copying, const char *path, uint32_t 
         return -1;
     }
     ssize_t size = 1;
-    while (size > 0 && !is_copy_canceled(copying))
+    while (size > 0)
         size = sendfile(fd, from_fd, NULL, COPY_CHUNK_BYTES);
     return size != 0 ? -1 : finish_staged(fd, uid, gid, status.st_mode);
 }
@@ -305,7 +279,7 @@ enum copy_origin { COPY_CURRENT, COPY_OUTDATED, COPY_FOREIGN };
 static enum copy_origin classify_entry(struct copying *copying, const char *path, int fd,
                                        const struct stat *status)
 {
-    json_auto_t *hash = hash_file(copying, fd, 0);
+    json_auto_t *hash = hash_file(fd, 0);
     if (json_equal(hash, json_object_get(copying->wanted, path)))
         return COPY_CURRENT;
     /* An unknown empty file may be a former mount point. */
@@ -313,7 +287,7 @@ static enum copy_origin classify_entry(struct copying *copying, const char *path
         (hash != NULL && status->st_size == 0 && json_object_get(copying->files, path) == NULL))
         return COPY_OUTDATED;
     /* Many entrypoints run chmod, which writes no data. */
-    json_auto_t *other = hash_file(copying, fd, S_IXUSR);
+    json_auto_t *other = hash_file(fd, S_IXUSR);
     return was_copied(copying, path, other) ? COPY_OUTDATED : COPY_FOREIGN;
 }
 
@@ -355,7 +329,7 @@ static void delete_previous(struct copying *copying)
     if (directory == NULL)
         return;
     const struct dirent *entry = NULL;
-    for (int i = 0; i < 2 * COPY_FILES_MAX && (entry = readdir(directory)) != NULL; i++) {
+    while ((entry = readdir(directory)) != NULL) {
         const char *name = entry->d_name;
         buf_auto_t stamp = BUF_INIT;
         struct stat status;
@@ -386,8 +360,7 @@ static int displace(const struct copying *copying, const char *path, const struc
     unsigned number = 0;
     do
         snprintf(aside, sizeof(aside), "replaced-%u", ++number);
-    while (number < COPY_ASIDE_MAX &&
-           fstatat(state_fd, aside, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0);
+    while (fstatat(state_fd, aside, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0);
     if (!is_at_rest(fd, old)) {
         errno = EEXIST;
         return -1;
@@ -430,7 +403,7 @@ static int write_copy(struct copying *copying, const char *path)
     if ((origin == COPY_OUTDATED ? displace(copying, path, &old, RENAME_EXCHANGE)
                                  : place_staged(copying, path, RENAME_NOREPLACE)) == 0)
         return settle_copy(copying, path);
-    if (errno != EEXIST || S_ISDIR(old.st_mode) || is_copy_canceled(copying))
+    if (errno != EEXIST || S_ISDIR(old.st_mode))
         return -1;
     json_t *copied = json_object_get(copying->files, path);
     if (json_object_get(copying->kept, path) == NULL)
@@ -462,7 +435,7 @@ static int delete_copy(struct copying *copying, const char *path)
     const bool is_copy = classify_entry(copying, path, fd, &old) == COPY_OUTDATED;
     if (is_copy && displace(copying, path, &old, RENAME_NOREPLACE) == 0)
         remove_empty_parents(copying, path);
-    else if ((is_copy && errno != EEXIST) || is_copy_canceled(copying))
+    else if (is_copy && errno != EEXIST)
         return -1;
     else
         report_kept(copying, "", path);
@@ -480,19 +453,31 @@ static void hand_over(const struct copying *copying, const char *path)
 
 /* ---- The whole */
 
-static int check_canceled(const struct copying *copying, struct error *error)
+/* Returns a new object with what apply_changes() is about to do. */
+static json_t *list_pending(const struct copying *copying)
 {
-    return is_copy_canceled(copying) ? error_set(error, ERROR_UNAVAILABLE, "the pod was stopped")
-                                     : 0;
+    json_t *pending = json_object();
+    JSON_OBJECT_FOREACH (path, hash, copying->files)
+        if (string_has_prefix(path, copying->prefix) &&
+            json_object_get(copying->wanted, path) == NULL)
+            json_object_set_new(pending, path, json_null());
+    JSON_OBJECT_FOREACH (path, hash, copying->wanted)
+        if (!json_equal(hash, json_object_get(copying->files, path)))
+            json_object_set(pending, path, hash);
+    return pending;
 }
 
-/* Only a forged index has such a path. Removing its parents would take quadratic time. */
-static bool is_too_deep(const char *path)
+/* Records the changes that a killed process made, which would otherwise count as a container's. */
+static void recover_pending(const struct copying *copying, json_t *pending)
 {
-    size_t depth = 0;
-    for (; *path != '\0'; path++)
-        depth += *path == '/';
-    return depth >= COPY_DEPTH_MAX;
+    JSON_OBJECT_FOREACH (path, hash, pending) {
+        fd_auto_t fd = open_entry(copying, path);
+        json_auto_t *found = hash_file(fd, 0);
+        if (json_is_null(hash) && found == NULL)
+            json_object_del(copying->files, path);
+        else if (json_equal(hash, found))
+            json_object_set(copying->files, path, hash);
+    }
 }
 
 /* Deletions come first, because a file may take the place of a directory, and vice versa. */
@@ -503,16 +488,12 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
         if (!string_has_prefix(path, copying->prefix) ||
             json_object_get(copying->wanted, path) != NULL)
             continue;
-        if (check_canceled(copying, error) < 0)
-            return -1;
         delete_previous(copying);
-        if (!is_too_deep(path + strlen(copying->prefix)) && delete_copy(copying, path) < 0)
+        if (delete_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot delete %.200s", path);
         json_object_del(copying->files, path);
     }
     JSON_OBJECT_FOREACH (path, hash, copying->wanted) {
-        if (check_canceled(copying, error) < 0)
-            return -1;
         const bool has_changed = !json_equal(hash, json_object_get(earlier, path));
         const bool is_due = has_changed || json_object_get(copying->kept, path) != NULL;
         if (has_changed)
@@ -542,9 +523,8 @@ static int read_wanted(struct copying *copying, struct error *error)
 {
     return copying->from[0] == '\0' || list_wanted(copying, copying->from, copying->prefix, 0) == 0
                ? 0
-               : error_set(error, ERROR_IO,
-                           "cannot read the files in %s, or there are more than %d",
-                           copying->copy->files_dir, COPY_FILES_MAX);
+               : error_set(error, ERROR_IO, "cannot read the files in %s",
+                           copying->copy->files_dir);
 }
 
 /* An image is known by its layers, ".../DIGEST/fs", so that a restart need not read its files. */
@@ -558,6 +538,26 @@ static json_t *version_of_files(const struct copying *copying)
         seed = hash64(image->layers[i] + length - tail, tail, seed);
     }
     return hash_text(text, strlen(text), seed);
+}
+
+static int change_version(struct copying *copying, json_t *index, const char *key, json_t *version,
+                          struct error *error)
+{
+    json_t *versions = json_object_get(index, "versions");
+    const bool is_first = json_object_get(versions, key) == NULL;
+    /* Until the end, the directory matches neither version, so a rollback has work to do. */
+    if (!is_first)
+        json_object_set_new(versions, key, json_null());
+    json_object_set_new(index, "pending", list_pending(copying));
+    (void)write_index(copying, index, &ERROR_INIT); /* The changes may free a full volume. */
+    json_object_del(index, "pending");
+    if (apply_changes(copying, is_first && copying->copy->is_writer && copying->uid != 0, error) <
+        0) {
+        (void)write_index(copying, index, &ERROR_INIT);
+        return -1;
+    }
+    json_object_set(versions, key, version);
+    return write_index(copying, index, error);
 }
 
 /* The version keeps a pod of an older revision from undoing what another service has copied. */
@@ -575,6 +575,7 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     if (!json_is_object(json_object_get(index, "kept")))
         json_object_set_new(index, "kept", json_object());
     copying->kept = json_object_get(index, "kept");
+    recover_pending(copying, json_object_get(index, "pending"));
     if (copy->image.layers_count > 0 && !json_equal(version, last) &&
         read_wanted(copying, error) < 0)
         return -1;
@@ -589,15 +590,7 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     copying->state_fd = state_fd;
     if (state_fd < 0)
         return error_set_errno(error, errno, "cannot open " FILE_COPY_STATE_NAME);
-    if (apply_changes(copying, last == NULL && copy->is_writer && copying->uid != 0, error) < 0) {
-        /* The directory matches neither version now, so a return to the last one has work to do. */
-        if (last != NULL)
-            json_object_set_new(versions, buf_text(&key), json_null());
-        (void)write_index(copying, index, &ERROR_INIT);
-        return -1;
-    }
-    json_object_set(versions, buf_text(&key), version);
-    return write_index(copying, index, error);
+    return change_version(copying, index, buf_text(&key), version, error);
 }
 
 int file_copy_run(const struct file_copy *copy, struct error *error)

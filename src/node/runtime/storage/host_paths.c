@@ -11,7 +11,6 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "pool/child.h"
 #include "src/node/runtime/common/fs.h"
@@ -88,24 +87,6 @@ int host_path_prepare(const struct runtime_pod *pod, const struct runtime_volume
     return 0;
 }
 
-/* New files inherit the group of the volume's root, so the rest is not checked (Kubernetes,
- * fsGroupChangePolicy: OnRootMismatch). */
-bool host_path_has_group(const char *path, gid_t group)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && status.st_gid == group && (status.st_mode & S_ISGID) != 0;
-}
-
-int host_path_apply_group(const char *path, gid_t group, struct error *error)
-{
-    if (host_path_has_group(path, group))
-        return 0;
-    fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd < 0 || dirtree_set_group(fd, group) < 0
-               ? error_set_errno(error, errno, "cannot apply fsGroup %u to %s", group, path)
-               : 0;
-}
-
 /* ---- The child process */
 
 /* Is in memory that the child shares. It writes only `path` and `error`. */
@@ -133,9 +114,7 @@ static int prepare_foreign_paths(void *context)
         if (!needs_child(paths->pod, volume))
             continue;
         paths->path = volume->host_path;
-        if (host_path_prepare(spec, volume, &paths->error) < 0 ||
-            (volume->persistent && spec->has_fs_group &&
-             host_path_apply_group(volume->host_path, spec->fs_group, &paths->error) < 0)) {
+        if (host_path_prepare(spec, volume, &paths->error) < 0) {
             error_prefix(&paths->error, "volume %s", volume->name);
             return 0;
         }

@@ -10,8 +10,6 @@ bool host_path_is_foreign(const struct managed_pod *pod, const struct runtime_vo
 /* Does nothing for other kinds of volumes. */
 int host_path_prepare(const struct runtime_pod *pod, const struct runtime_volume *volume,
                       struct error *error);
-bool host_path_has_group(const char *path, gid_t group);
-int host_path_apply_group(const char *path, gid_t group, struct error *error);
 
 /* Prepares the foreign paths in a child process. Calls `done`, at once if there are none, with NULL
  * on success. */

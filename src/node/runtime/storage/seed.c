@@ -64,14 +64,6 @@ static const char *staging_path(const char *volume_dir, char path[static RUNTIME
     return path;
 }
 
-bool seed_is_needed(const char *volume_dir)
-{
-    char staging[RUNTIME_PATH_BYTES_MAX];
-    /* In this order, because another pod's seed may be in progress. */
-    fd_auto_t fd = open(volume_dir, DIRECTORY_FLAGS & ~O_NOFOLLOW);
-    return is_empty(fd, ".") || access(staging_path(volume_dir, staging), F_OK) == 0;
-}
-
 /* ---- Opening the image */
 
 struct source {
@@ -117,12 +109,10 @@ int seed_open_in_image(const struct seed *seed, int *ret_fd, struct error *error
 
 /* ---- Copying */
 
-static int stage(const struct seed *seed, int source_fd, int staging_fd, struct error *error)
+static int stage(int source_fd, int staging_fd, struct error *error)
 {
-    const struct dirtree_pass pass = {.from_fd = source_fd,
-                                      .is_final = true,
-                                      .free_level = SPACE_COPIES,
-                                      .cancelled = seed->is_canceled};
+    const struct dirtree_pass pass = {
+        .from_fd = source_fd, .is_final = true, .free_level = SPACE_COPIES};
     struct dirtree_pass_cost cost;
     struct dirtree_mirror *mirror = dirtree_mirror_new(staging_fd, error);
     int result = mirror == NULL ? -1 : dirtree_mirror_update(mirror, &pass, &cost, error);
@@ -142,11 +132,8 @@ static int copy_owner_and_mode(int source_fd, int volume_fd)
 }
 
 /* `staging_fd` is -1 if the image's directory is empty. */
-static int commit(const struct seed *seed, int source_fd, int staging_fd, int volume_fd,
-                  struct error *error)
+static int commit(int source_fd, int staging_fd, int volume_fd, struct error *error)
 {
-    if (atomic_load(seed->is_canceled))
-        return error_set(error, ERROR_UNAVAILABLE, "canceled");
     if (!is_empty(volume_fd, "."))
         return 0; /* Another pod wrote to it during the copy. */
     if (copy_owner_and_mode(source_fd, volume_fd) < 0 ||
@@ -156,17 +143,16 @@ static int commit(const struct seed *seed, int source_fd, int staging_fd, int vo
     return 0;
 }
 
-static int copy_directory(const struct seed *seed, int source_fd, const char *staging,
-                          int volume_fd, struct error *error)
+static int copy_directory(int source_fd, const char *staging, int volume_fd, struct error *error)
 {
     if (is_empty(source_fd, "."))
-        return commit(seed, source_fd, -1, volume_fd, error);
+        return commit(source_fd, -1, volume_fd, error);
     fd_auto_t staging_fd = mkdir(staging, 0700) < 0 ? -1 : open(staging, DIRECTORY_FLAGS);
     if (staging_fd < 0)
         return error_set_errno(error, errno, "%s", staging);
-    int result = stage(seed, source_fd, staging_fd, error);
+    int result = stage(source_fd, staging_fd, error);
     if (result == 0)
-        result = commit(seed, source_fd, staging_fd, volume_fd, error);
+        result = commit(source_fd, staging_fd, volume_fd, error);
     return result;
 }
 
@@ -205,7 +191,7 @@ static int fill(const struct seed *seed, int volume_fd, struct error *error)
         return 0;
     int result = seed_open_in_image(seed, &source_fd, error);
     if (source_fd >= 0)
-        result = copy_directory(seed, source_fd, staging, volume_fd, error);
+        result = copy_directory(source_fd, staging, volume_fd, error);
     fd_close(source_fd);
     return finish(staging, volume_fd, result < 0 ? &ignored : error) < 0 ? -1 : result;
 }

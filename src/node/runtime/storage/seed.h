@@ -3,8 +3,6 @@
 #ifndef SHOAL_RUNTIME_STORAGE_SEED_H
 #define SHOAL_RUNTIME_STORAGE_SEED_H
 
-#include <stdatomic.h>
-
 #include "runtime/pod.h"
 
 struct seed {
@@ -13,12 +11,7 @@ struct seed {
     const char *image_path;      /* Absolute. Symbolic links are resolved inside the image. */
     struct runtime_volume image; /* Only the layers are set. */
     const char *empty_dir;       /* Any empty directory. */
-    /* Must be set before the layers are removed, so that a partial copy is never used. */
-    const atomic_bool *is_canceled;
 };
-
-/* Returns true if the volume is empty, or if seeding it has begun and not finished. */
-bool seed_is_needed(const char *volume_dir);
 
 /* Opens the directory `image_path`, or sets `ret_fd` to -1 if the image has none. Does not use
  * `volume_dir`. */

@@ -1,211 +1,138 @@
-/* Seeds a pod's volumes, copies files into them, and applies its fsGroup. These visit an unbounded
- * number of files, so they have their own thread. On the main worker they would delay the starts
- * and exec probes of all other pods. The single thread also keeps two pods from seeding one volume
- * at once. */
+/* Starts and supervises the process of volume_process.h. */
+#include <errno.h>
 #include <stdio.h>
-#include <string.h>
+#include <unistd.h>
+
+#include <sys/mman.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/status/kept_files.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "src/node/runtime/common/arena.h"
-#include "src/node/runtime/runtime_internal.h"
+#include "os/file.h"
+#include "pool/child.h"
+#include "src/node/runtime/cgroup/groups_internal.h"
+#include "src/node/runtime/codecs.h"
 #include "src/node/runtime/storage/file_copy.h"
-#include "src/node/runtime/storage/host_paths.h"
-#include "src/node/runtime/storage/seed.h"
+#include "src/node/runtime/storage/volume_process.h"
 
-/* Has its own copy of everything, because the pod may be freed before the job completes. */
+/* A container's limit is chosen for its program, which may need less than a list of its files. */
+#define VOLUME_JOB_MEMORY_BYTES_MIN ((uint64_t)256 << 20)
+
 struct volume_job {
-    struct worker_job job;
-    struct managed_pod *pod; /* NULL once canceled. */
-    uint32_t epoch;
-    atomic_bool is_canceled;
-    struct arena arena;
-    struct seed *seeds;
-    size_t seeds_count, seeds_capacity;
-    struct file_copy *copies;
-    size_t copies_count, copies_capacity;
-    struct buf kept;
-    gid_t group;
-    const char *group_paths[RUNTIME_VOLUMES_MAX];
-    size_t group_paths_count;
-    struct error error;
+    void (*done)(struct managed_pod *pod, const struct error *error);
+    struct pool_child *child;
+    int fd; /* The request, and then the result. */
+    struct deadline timer;
 };
 
-static const char *copy_pod_path(struct volume_job *job, const char *rest)
+static uint64_t higher_limit(uint64_t a, uint64_t b)
 {
-    char path[RUNTIME_PATH_BYTES_MAX];
-    managed_pod_path(job->pod, path, rest);
-    return arena_text(&job->arena, path);
+    return a == 0 || b == 0 ? 0 : max_u64(a, b);
 }
 
-static const char *copy_volume_path(struct volume_job *job, const struct runtime_volume *volume)
+struct runtime_resources volume_job_limits(const struct runtime_pod *pod)
 {
-    char rest[RUNTIME_NAME_CHARS_MAX + 16];
-    TEXT_FORMAT(rest, "volumes/%s", volume->name);
-    return volume->persistent ? arena_text(&job->arena, volume->host_path)
-                              : copy_pod_path(job, rest);
-}
-
-static struct runtime_volume copy_layers(struct volume_job *job, const char *const *from,
-                                         size_t count)
-{
-    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, count);
-    for (size_t i = 0; i < count; i++)
-        layers[i] = arena_text(&job->arena, from[i]);
-    return (struct runtime_volume){.layers = layers, .layers_count = count};
-}
-
-static struct runtime_volume copy_image_volume(struct volume_job *job, const char *name)
-{
-    for (size_t i = 0; name != NULL && i < job->pod->spec.volumes_count; i++) {
-        const struct runtime_volume *volume = &job->pod->spec.volumes[i];
-        if (volume->kind == RUNTIME_VOLUME_IMAGE && string_equal(volume->name, name))
-            return copy_layers(job, volume->layers, volume->layers_count);
+    uint64_t cpu_milli = 1, memory_bytes = VOLUME_JOB_MEMORY_BYTES_MIN;
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        cpu_milli = higher_limit(cpu_milli, pod->containers[i].resources.cpu_limit_milli);
+        memory_bytes = higher_limit(memory_bytes, pod->containers[i].resources.memory_limit_bytes);
     }
-    return (struct runtime_volume){.layers_count = 0};
+    return (struct runtime_resources){.cpu_limit_milli = (uint32_t)cpu_milli,
+                                      .memory_limit_bytes = memory_bytes};
 }
 
-static struct seed describe_seed(struct volume_job *job, const struct runtime_container *container,
-                                 const char *volume_dir, const char *image_path)
+int volume_job_create_cgroup(const struct managed_pod *pod, const struct runtime_resources *limits,
+                             struct error *error)
 {
-    return (struct seed){.volume_dir = volume_dir,
-                         .image_path = arena_text(&job->arena, image_path),
-                         .image = copy_layers(job, container->layers, container->layers_count),
-                         .empty_dir = copy_pod_path(job, "empty"),
-                         .is_canceled = &job->is_canceled};
+    char name[GROUPS_NAME_BYTES_MAX];
+    const struct groups *groups = &pod->runtime->groups;
+    if (!volume_process_is_needed(&pod->spec))
+        return 0;
+    groups_name(groups, pod->spec.id, VOLUME_PROCESS_CGROUP, name);
+    return groups_create(groups, name, GROUPS_USED, NULL, 0, error) < 0
+               ? -1
+               : groups_resize(groups, pod->spec.id, VOLUME_PROCESS_CGROUP, limits, error);
 }
 
-/* Adds a seed for the container's first mount of the whole volume, if it has one. */
-static void add_seed(struct volume_job *job, const struct runtime_container *container,
-                     const char *volume, const char *path)
+static int write_volume_request(const struct managed_pod *pod, int fd)
 {
-    const struct runtime_mount *mount = container->mounts, *end = mount + container->mounts_count;
-    while (mount < end && (mount->sub_path != NULL || !string_equal(mount->volume, volume)))
-        mount++;
-    if (mount == end)
-        return;
-    MEM_GROW(job->seeds, job->seeds_count, job->seeds_capacity);
-    job->seeds[job->seeds_count++] = describe_seed(job, container, path, mount->target);
+    buf_auto_t bytes = BUF_INIT;
+    struct volume_request request = {.parent_pid = getpid(), .groups = pod->runtime->groups};
+    managed_pod_path(pod, request.pod_dir, NULL);
+    TEXT_FORMAT(request.lock_path, "%s/" VOLUME_PROCESS_LOCK, pod->runtime->run_dir);
+    buf_append(&bytes, &request, sizeof(request));
+    runtime_pod_encode(&pod->spec, &bytes);
+    return fd_write_all(fd, bytes.data, bytes.size_bytes);
 }
 
-static const char *copy_optional(struct volume_job *job, const char *text)
+static void on_slow_volumes(void *user)
 {
-    return arena_text(&job->arena, text != NULL ? text : "");
+    struct managed_pod *pod = user;
+    if (pod->reason[0] != '\0')
+        return; /* The failure of the last attempt says more. */
+    TEXT_COPY(pod->message, "copying files into the pod's volumes, or applying its fsGroup");
+    managed_pod_mark_dirty(pod);
 }
 
-static void add_copies(struct volume_job *job, const struct runtime_container *container,
-                       const char *volume, const char *path)
+static void on_volumes_filled(void *context, int errnum)
 {
-    for (size_t i = 0; i < container->mounts_count; i++) {
-        const struct runtime_mount *mount = &container->mounts[i];
-        if (!mount->gets_files || !string_equal(mount->volume, volume))
-            continue;
-        MEM_GROW(job->copies, job->copies_count, job->copies_capacity);
-        job->copies[job->copies_count++] =
-            (struct file_copy){.files_dir = copy_optional(job, mount->files_dir),
-                               .image = copy_image_volume(job, mount->files_dir),
-                               .sub_path = copy_optional(job, mount->sub_path),
-                               .seed = describe_seed(job, container, path, "/etc"),
-                               .container = {.name = copy_optional(job, container->name),
-                                             .user = copy_optional(job, container->user),
-                                             .run_as_uid = container->run_as_uid,
-                                             .run_as_gid = container->run_as_gid},
-                               .is_writer = !mount->read_only,
-                               .kept = &job->kept};
+    struct managed_pod *pod = context;
+    const struct volume_job job = *pod->volume_job;
+    struct volume_result result = {.error = ERROR_INIT};
+    if (errnum == 0 && pread(job.fd, &result, sizeof(result), 0) < 0)
+        errnum = errno;
+    if (errnum == EINTR)
+        error_set(&result.error, ERROR_IO,
+                  "the process that prepares the volumes was killed; the pod's memory limit may be "
+                  "too low");
+    else if (errnum != 0)
+        error_set_errno(&result.error, errnum, "cannot prepare the volumes");
+    if (result.kept[0] != '\0') {
+        TEXT_FORMAT(pod->warning,
+                    KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME "/skipped): %s",
+                    result.kept);
+        utf8_repair(pod->warning);
     }
+    pod->volume_job->child = NULL;
+    volume_job_cancel(pod);
+    job.done(pod, result.error.code != ERROR_NONE ? &result.error : NULL);
 }
 
-static void add_volume(struct volume_job *job, const struct runtime_volume *volume)
+void volume_job_begin(struct managed_pod *pod,
+                      void (*done)(struct managed_pod *pod, const struct error *error))
 {
-    const struct runtime_pod *spec = &job->pod->spec;
-    if (!volume->persistent && !volume->is_seeded)
+    if (!volume_process_is_needed(&pod->spec)) {
+        done(pod, NULL);
         return;
-    const char *path = copy_volume_path(job, volume);
-    bool needs_seed = volume->is_seeded && seed_is_needed(path);
-    for (size_t i = 0; i < spec->containers_count && needs_seed; i++)
-        add_seed(job, &spec->containers[i], volume->name, path);
-    for (size_t i = 0; i < spec->containers_count; i++)
-        add_copies(job, &spec->containers[i], volume->name, path);
-    if (spec->has_fs_group && !host_path_is_foreign(job->pod, volume) &&
-        (needs_seed || !host_path_has_group(path, spec->fs_group)))
-        job->group_paths[job->group_paths_count++] = path;
-}
-
-/* A canceled job takes no further step, because its volumes may serve another pod by now. */
-static bool should_continue(const struct volume_job *job)
-{
-    return job->error.code == ERROR_NONE && !atomic_load(&job->is_canceled);
-}
-
-static void run(struct worker_job *worker_job)
-{
-    struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
-    for (size_t i = 0; i < job->seeds_count && should_continue(job); i++)
-        (void)seed_volume(&job->seeds[i], &job->error);
-    for (size_t i = 0; i < job->copies_count && should_continue(job); i++)
-        (void)file_copy_run(&job->copies[i], &job->error);
-    for (size_t i = 0; i < job->group_paths_count && should_continue(job); i++)
-        (void)host_path_apply_group(job->group_paths[i], job->group, &job->error);
-}
-
-static void done(struct worker_job *worker_job, bool closing)
-{
-    struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
-    if (job->pod != NULL)
-        job->pod->volume_job = NULL;
-    if (job->pod != NULL && job->kept.size_bytes > 0) {
-        TEXT_FORMAT(job->pod->warning,
-                    KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME
-                                      "/skipped): %.140s",
-                    buf_text(&job->kept));
-        utf8_repair(job->pod->warning);
     }
-    if (job->pod != NULL && !closing)
-        managed_pod_prepared(job->pod, job->epoch,
-                             job->error.code != ERROR_NONE ? &job->error : NULL);
-    volume_job_free(job);
-}
-
-struct volume_job *volume_job_new(struct managed_pod *pod)
-{
-    struct volume_job *job = MEM_NEW(struct volume_job);
-    job->job = (struct worker_job){.run = run, .done = done};
-    job->pod = pod;
-    job->group = pod->spec.fs_group;
-    arena_init(&job->arena, SIZE_MAX); /* The size of the pod limits it. */
-    for (size_t i = 0; i < pod->spec.volumes_count; i++)
-        add_volume(job, &pod->spec.volumes[i]);
-    if (job->seeds_count > 0 || job->copies_count > 0 || job->group_paths_count > 0)
-        return job;
-    volume_job_free(job);
-    return NULL;
-}
-
-void volume_job_free(struct volume_job *job)
-{
-    if (job == NULL)
-        return;
-    arena_fini(&job->arena);
-    buf_fini(&job->kept);
-    mem_free(job->seeds);
-    mem_free(job->copies);
-    mem_free(job);
-}
-
-void volume_job_post(struct volume_job *job)
-{
-    job->epoch = job->pod->epoch;
-    job->pod->volume_job = job;
-    worker_post(&job->pod->runtime->volume_worker, &job->job);
+    struct volume_job *job = pod->volume_job = MEM_NEW(struct volume_job);
+    job->done = done;
+    deadline_init(&job->timer, on_slow_volumes, pod);
+    deadline_set(&pod->runtime->deadlines, &job->timer, RUNTIME_SLOW_PATH_MS);
+    job->fd = memfd_create(VOLUME_PROCESS_ROLE, MFD_CLOEXEC);
+    if (job->fd >= 0 && write_volume_request(pod, job->fd) == 0)
+        job->child = pool_child_execute(pod->runtime->loop, VOLUME_PROCESS_ROLE, job->fd,
+                                        on_volumes_filled, pod);
+    if (job->child == NULL)
+        on_volumes_filled(pod, errno);
 }
 
 void volume_job_cancel(struct managed_pod *pod)
 {
-    if (pod->volume_job == NULL)
+    struct volume_job *job = pod->volume_job;
+    if (job == NULL)
         return;
-    atomic_store(&pod->volume_job->is_canceled, true);
-    pod->volume_job->pod = NULL;
+    if (job->child != NULL)
+        pool_child_cancel(job->child);
+    deadline_cancel(&pod->runtime->deadlines, &job->timer);
+    fd_close(job->fd);
+    mem_free(job);
     pod->volume_job = NULL;
+}
+
+void volume_jobs_close(const struct runtime *runtime)
+{
+    pool_children_close(runtime->loop, NULL);
 }

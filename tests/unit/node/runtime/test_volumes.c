@@ -1,8 +1,10 @@
 /* Tests image volumes, remote volumes, mount propagation, seeding and copied files. */
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -601,6 +603,11 @@ static const struct copy_step copy_histories[][4] = {
     {{"a", "", NULL, "f=1 g=1", "mkdir z && "},
      {"a", "", NULL, "f=2 z=2", NULL},
      {"a", "", NULL, "f=1 g=1", IS("f", "1") IS("g", "1")}},
+    /* The same if it was killed, and another version also replaces what it has copied. */
+    {{"a", "", NULL, "f=1 g=1", ""},
+     {"a", "", NULL, "f=2 h=2 killed=2", NULL},
+     {"a", "", NULL, "f=1 g=1", IS("f", "1") IS("g", "1") "test ! -e h && "}},
+    {{"a", "", NULL, "f=1 killed=1", NULL}, {"a", "", NULL, "f=2", IS("f", "2")}},
     /* A subdirectory leaves the rest alone. */
     {{"a", "", NULL, "f=1 sub/g=1 subway=1", ""},
      {"b", "", "sub", "h=2", IS("h", "2") "test ! -e g && "},
@@ -610,13 +617,13 @@ static const struct copy_step copy_histories[][4] = {
     /* The files belong to the user, also if root has started first. */
     {{"a", "worker", NULL, "d/f=1", "echo 2 >>d/f && chown -R 77:78 d .shoal-files && "}},
     {{"a", "", NULL, "d/f=1", ""}, {"b", "worker", NULL, "d/f=1", "echo 2 >>d/f && rm d/f && "}},
-    /* An index with too many files is ignored. */
+    /* A forged index with many files deletes nothing. */
     {{"a", "", NULL, "f=1",
       ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 100000; do "
       "i=$((i+1)); "
       "echo \"\\\"$i\\\":1,\"; done; echo '\"f\":1}}'; } >.shoal-files/index && "},
      {"a", "", NULL, "f=2", SKIPPED("f", "2") "test -e 1 && "}},
-    /* So is a path that is deeper than any copy. */
+    /* Nor does a path that is deeper than any copy. */
     {{"a", "", NULL, "f=1",
       DEEP "mkdir -p $d && : >$d/g && echo '{\"versions\":{},\"files\":{\"'$d'/g\":1}}' "
            ">.shoal-files/index && "},
@@ -631,10 +638,11 @@ static const struct copy_step copy_histories[][4] = {
 
 static bool has_failed_copy(struct rig *the_rig, void *number)
 {
-    return strstr(rig_pod(the_rig, *(unsigned *)number)->status.message, "cannot copy") != NULL;
+    const char *message = rig_pod(the_rig, *(unsigned *)number)->status.message;
+    return strstr(message, "cannot copy") != NULL || strstr(message, "was killed") != NULL;
 }
 
-static void run_copy_step(unsigned number, const struct copy_step *step)
+static void start_copy_step(unsigned number, const struct copy_step *step)
 {
     struct rig_spec spec;
     char script[1024];
@@ -658,7 +666,13 @@ static void run_copy_step(unsigned number, const struct copy_step *step)
     spec.containers[0].layers_count = 2;
     spec.containers[0].mounts = &mount;
     spec.containers[0].mounts_count = 1;
+    spec.containers[0].resources.cpu_limit_milli = step->script == NULL ? 200 : 0;
     rig_start(&rig, &spec);
+}
+
+static void run_copy_step(unsigned number, const struct copy_step *step)
+{
+    start_copy_step(number, step);
     if (step->script == NULL) {
         rig_wait(&rig, has_failed_copy, &number, "the failure");
         rig_stop(&rig, number, 0);
@@ -667,7 +681,7 @@ static void run_copy_step(unsigned number, const struct copy_step *step)
     }
     rig_wait_terminated(&rig, number);
     const struct runtime_termination *end = &rig_pod(&rig, number)->containers[0].last;
-    ck_assert_msg(end->exit_code == 0, "step %u: %s %s", number, script, end->message);
+    ck_assert_msg(end->exit_code == 0, "step %u: %s %s", number, step->script, end->message);
 }
 
 START_TEST(a_volume_follows_the_changes_of_its_files)
@@ -714,11 +728,13 @@ START_TEST(a_file_that_is_open_for_writing_stays)
 }
 END_TEST
 
-/* Replaces the C library's function, to write to a file at the worst moment. */
+/* Replaces the C library's function, to write to a file or to die at the worst moment. */
 int renameat2(int from_fd, const char *from, int to_fd, const char *to, unsigned flags)
 {
     fd_auto_t fd = string_equal(from, "raced") ? openat(from_fd, from, O_WRONLY | O_CLOEXEC) : -1;
     (void)!write(fd, "mine", 4);
+    if (string_equal(to, "killed"))
+        raise(SIGKILL);
     return (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, flags);
 }
 
@@ -741,6 +757,74 @@ START_TEST(a_writer_that_stalls_in_open_loses_nothing)
     fd_auto_t fd = open(fd_path(resolved_fd, path), O_WRONLY | O_CLOEXEC);
     ck_assert_int_eq(write(fd, "mine", 4), 4);
     COPY_STEP(3, "late=2 other=2 new=3", IS(".shoal-files/previous/*", "mine"));
+}
+END_TEST
+
+/* ---- The process that prepares volumes */
+
+static bool is_copying(struct rig *the_rig, void *number)
+{
+    return strstr(rig_pod(the_rig, *(unsigned *)number)->status.message, "copying files") != NULL;
+}
+
+/* Returns the PID of this process's child in the pod's cgroup for volumes, or 0. */
+static pid_t find_volume_process(char cgroups[static 4096])
+{
+    char children[256], path[64], *next = children;
+    (void)file_read_string(AT_FDCWD, "/proc/thread-self/children", children, sizeof(children));
+    for (long pid; (pid = strtol(next, &next, 10)) > 0;) {
+        TEXT_FORMAT(path, "/proc/%ld/cgroup", pid);
+        if (file_read_string(AT_FDCWD, path, cgroups, 4096) > 0 &&
+            strstr(cgroups, "/_volumes\n") != NULL)
+            return (pid_t)pid;
+    }
+    return 0;
+}
+
+static long read_cpu_quota(const char *cgroups)
+{
+    char path[512], text[64];
+    const char *v1 =
+        strstr(cgroups, ":cpu:") != NULL ? strstr(cgroups, ":cpu:") : strstr(cgroups, ":cpu,");
+    const char *name = strchr(v1 != NULL ? v1 : strstr(cgroups, "0::"), '/');
+    TEXT_FORMAT(path, "/sys/fs/cgroup%s%.*s/%s", v1 != NULL ? "/cpu" : "", (int)strcspn(name, "\n"),
+                name, v1 != NULL ? "cpu.cfs_quota_us" : "cpu.max");
+    (void)file_read_string(AT_FDCWD, path, text, sizeof(text));
+    return strtol(text, NULL, 10);
+}
+
+/* With `_i`, the agent restarts meanwhile. */
+START_TEST(a_slow_volume_delays_only_its_own_pods)
+{
+    char cgroups[4096];
+    create_volume();
+    fd_auto_t fd = open_in_volume("holes", O_WRONLY | O_CREAT);
+    ck_assert_int_eq(ftruncate(fd, (off_t)1 << 40), 0);
+    start_copy_step(2, &(struct copy_step){"a", "", NULL, "holes=1", NULL});
+    rig_wait(&rig, is_copying, &(unsigned){2}, "the copy");
+    ck_assert_int_gt(find_volume_process(cgroups), 0);
+    ck_assert_int_eq(read_cpu_quota(cgroups), 20000);
+    if (_i == 1) {
+        rig_close(&rig);
+        rig_open(&rig);
+    }
+    start_seeded(1, "/model", true, "cat /model/size");
+    expect_log("7\n");
+    rig_wait(&rig, is_copying, &(unsigned){2}, "the copy");
+    start_seeded(3, "/model", false, "echo started");
+    rig_wait(&rig, is_copying, &(unsigned){3}, "the wait for the same volume");
+    rig_stop(&rig, 2, 0);
+    rig_wait_gone(&rig, 2);
+    rig_wait_log(&rig, 3, "started\n");
+}
+END_TEST
+
+START_TEST(a_container_may_lock_its_volume)
+{
+    create_volume();
+    fd_auto_t fd = open_in_volume(".", O_RDONLY);
+    ck_assert_int_eq(flock(fd, LOCK_EX), 0);
+    COPY_STEP(1, "f=1", IS("f", "1"));
 }
 END_TEST
 
@@ -774,6 +858,12 @@ static Suite *suite(void)
     tcase_add_test(c, a_file_that_is_open_for_writing_stays);
     tcase_add_test(c, a_write_during_the_replacement_is_not_lost);
     tcase_add_test(c, a_writer_that_stalls_in_open_loses_nothing);
+    suite_add_tcase(s, c);
+    c = tcase_create("process");
+    tcase_set_timeout(c, 120);
+    tcase_add_checked_fixture(c, set_up, tear_down);
+    tcase_add_loop_test(c, a_slow_volume_delays_only_its_own_pods, 0, 2);
+    tcase_add_test(c, a_container_may_lock_its_volume);
     suite_add_tcase(s, c);
     return s;
 }

@@ -14,6 +14,11 @@ struct pool_child;
  * start. */
 struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
                                     void (*done)(void *context, int result), void *context);
+/* Likewise, but executes this program with the argument `role`, and `input_fd` as its standard
+ * input. For long work, during which a copy of the caller's memory would grow. Its `run` is NULL.
+ */
+struct pool_child *pool_child_execute(uv_loop_t *loop, const char *role, int input_fd,
+                                      void (*done)(void *context, int result), void *context);
 /* Kills the process without waiting for it. `done` is not called. */
 void pool_child_cancel(struct pool_child *child);
 /* Cancels the children that were started with `run`, and closes their handles. */

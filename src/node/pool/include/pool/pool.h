@@ -14,7 +14,6 @@ enum pool_queue {
     POOL_STORE,      /* Commits of the cluster state. One thread. */
     POOL_PODS,       /* Prepares and removes pods and containers. One thread. */
     POOL_POD_WRITES, /* Flushes the pod store ahead of POOL_PODS. One thread. */
-    POOL_VOLUMES,    /* Prepares the volumes of pods, which can be large. One thread. */
     POOL_BACKGROUND, /* Disk work of the runtime that no pod waits for. One low-priority thread. */
     POOL_NETWORK,    /* Reads and changes the kernel's network configuration. */
     POOL_NET_PROBES, /* Waits for replies from the network. */
