@@ -45,6 +45,7 @@ static const char usage[] =
     "  --on-demand         send requests to a Deployment that scales to zero\n"
     "  --models            send requests to more models than there are GPUs\n"
     "  --gangs             run gangs of several priorities, and make their ranks fail\n"
+    "  --blips             check that short disturbances do no harm, and that deaths heal in time\n"
     "  --queue             let Jobs wait in a full cluster of at most 8 nodes\n"
     "  --edits             edit workloads and nodes during the faults, and leave rollouts stuck\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
@@ -104,6 +105,7 @@ enum option_id {
     ON_DEMAND,
     MODELS,
     GANGS,
+    BLIPS,
     QUEUE,
     EDITS,
     HISTORY,
@@ -138,6 +140,7 @@ static const struct option long_options[] = {
     {"on-demand", no_argument, NULL, ON_DEMAND},
     {"models", no_argument, NULL, MODELS},
     {"gangs", no_argument, NULL, GANGS},
+    {"blips", no_argument, NULL, BLIPS},
     {"queue", no_argument, NULL, QUEUE},
     {"edits", no_argument, NULL, EDITS},
     {"history", no_argument, NULL, HISTORY},
@@ -248,6 +251,7 @@ static bool *flag_of(struct command *command, int id)
         [LINGER] = &command->options.linger,       [NO_API] = &command->options.no_api,
         [NO_SHRINK] = &command->no_shrink,         [HISTORY] = &command->options.history,
         [TRACE] = &command->options.trace,         [QUIET] = &command->quiet,
+        [BLIPS] = &command->options.blips,
     };
     return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
@@ -329,6 +333,7 @@ static void print_replay(const struct sim_options *options)
         fputs(" --history", stdout);
     if (options->no_api)
         fputs(" --no-api", stdout);
+    fputs(options->blips ? " --blips" : "", stdout);
     fputs(options->linger ? " --linger" : "", stdout);
     fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }

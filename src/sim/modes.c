@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/sim/blips/blips.h"
 #include "src/sim/checks/identity.h"
 #include "src/sim/cluster/api_host.h"
 #include "src/sim/cluster/connections.h"
@@ -165,6 +166,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         edits_run(sim);
     else if (options->gangs)
         gangs_run(sim);
+    else if (options->blips)
+        blips_run(sim);
     else if (options->queue)
         queue_mode_run(sim);
     else if (options->cron_runs > 0)

@@ -103,6 +103,11 @@ struct sim_pod {
         uint64_t started_ms, busy_until_ms, fetched_ms;
         bool must_serve, has_stopped;
     } model;
+    struct {                        /* For the `--blips` mode. */
+        const struct blip_app *app; /* NULL for a pod that runs only once. */
+        uint64_t started_ms;
+        bool is_protected, has_crashed;
+    } blip;
     struct sim_rank {
         struct sim_gang *gang; /* NULL unless workloads/gang_ranks.c plays the pod. */
         uint32_t attempt;
@@ -296,12 +301,17 @@ struct sim {
     struct sim_admission *admission;       /* NULL without `options.admission`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
     struct sim_gangs *gangs;               /* NULL without `options.gangs`. */
+    struct sim_blips *blips;               /* NULL without `options.blips`. */
     struct sim_edits *edits;               /* NULL without `options.edits`. */
     struct sim_queue *queue;               /* NULL without `options.queue`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
     uint64_t broken_template; /* A template whose pods never become Ready. */
+    /* If set, these are called when containers start or stop, also at the shim's deadline. */
+    void (*on_pod_start)(struct sim *sim, const struct sim_node *node, struct sim_pod *pod);
+    void (*on_pod_stop)(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
+                        const char *reason);
     uint64_t hash;
 };
 

@@ -25,6 +25,7 @@ foreach nodes, faults : {'2': 'none', '3': 'partition,crash,power'}
 endforeach
 test('sim/gangs', sim_run, args: ['--gangs', '--nodes', '3', '--duration', '30', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 foreach nodes : ['1', '2', '3', '5']
+  test('sim/blips-' + nodes, sim_run, args: ['--blips', '--nodes', nodes, '--duration', '300', '--first-seed', '1', '--seeds', '8', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
   test('sim/history-' + nodes, sim_run, args: ['--history', '--nodes', nodes, '--duration', '60', '--faults', 'all', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 endforeach
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.

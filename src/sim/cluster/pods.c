@@ -82,6 +82,8 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
         sim->result->pods_started++;
         sim->stats->pods_started++;
         check_pod_started(sim, node, &assignment, pod->template);
+        if (sim->on_pod_start != NULL)
+            sim->on_pod_start(sim, node, pod);
         apps_check_start(sim, node, pod);
         admission_sim_pod_started(sim, node, &assignment, effect->body);
         ranks_started(sim, node, pod, &assignment);
@@ -119,6 +121,8 @@ void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *
     if (pod != NULL) {
         pod->stopping = true;
         apps_check_stop(sim, node, pod);
+        if (sim->on_pod_stop != NULL)
+            sim->on_pod_stop(sim, node, pod, (const char *)effect->text.data);
         slowness_check_stop(sim, node, pod, (const char *)effect->text.data);
     }
     check_rollout(sim);
@@ -203,7 +207,7 @@ void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_e
     }
     if (event->kind == SIM_POD_READY) {
         if (pod != NULL && !pod->stopping && !is_broken(sim, pod))
-            sim_pods_probe(sim, node, pod, !pod->late);
+            sim_pods_probe(sim, node, pod, !pod->late && !pod->blip.has_crashed);
         return;
     }
     if (pod != NULL)
@@ -221,9 +225,14 @@ static void start_again(struct sim *sim, struct sim_node *node, struct sim_pod *
     wire_arena_init(&arena, (size_t)1 << 20);
     ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
     pod->late = false;
+    if (sim->on_pod_start != NULL)
+        sim->on_pod_start(sim, node, pod);
     sim_trace(sim, "m%u starts %.*s again", node->index, (int)assignment.pod_name.size_bytes,
               (const char *)assignment.pod_name.data);
-    statefulset_pod_started(sim, node, &assignment);
+    if (pod->in_statefulset)
+        statefulset_pod_started(sim, node, &assignment);
+    if (sim->replicas != NULL)
+        replicas_check_pods(sim);
     schedule_pod(sim, node, pod->uid, SIM_POD_READY, prng_between(&sim->prng, 20, 300));
     wire_arena_fini(&arena);
 }
@@ -252,6 +261,8 @@ void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_ev
         return;
     sim_trace(sim, "m%u: the shim stops pod %02x%02x at its deadline", node->index, pod->uid[0],
               pod->uid[1]);
+    if (sim->on_pod_stop != NULL)
+        sim->on_pod_stop(sim, node, pod, "its deadline has passed");
     slowness_check_stop(sim, node, pod, "its deadline has passed");
     if (node->core == NULL || pod->stopping) {
         drop_pod(node, pod);

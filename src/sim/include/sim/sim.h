@@ -62,6 +62,7 @@ struct sim_options {
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     bool models;           /* More models than GPUs, and a Job. */
     bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
+    bool blips;            /* Short disturbances alternate with deaths and edits. */
     bool queue;            /* Jobs wait in a full cluster. */
     bool edits;            /* Users edit workloads and nodes, and leave rollouts stuck. */
     bool history;          /* Clients race for a few objects, and no pods run. */
