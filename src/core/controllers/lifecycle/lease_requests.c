@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "controllers/lease_stops.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
@@ -318,4 +319,19 @@ void leases_release_orphaned(const struct reconcile_context *ctx)
         if (lease->pod == NULL && lease->ticket == 0)
             pending_count += release_lease(ctx, lease, pending_count < RELEASES_MAX);
     }
+}
+
+bool control_is_releasing(const struct control *control)
+{
+    const struct control_lease *lease = NULL;
+    const struct attachment *attachment = NULL;
+    TAILQ_FOREACH (lease, &control->leases, link)
+        if (lease->pod == NULL)
+            return true;
+    TAILQ_FOREACH (attachment, &control->attachments.list, link)
+        if (attachment->lease.record.holder == control->config.node &&
+            attachment->lease.record.lease_ms > LEASE_MS_MIN &&
+            !attachment_is_in_use(control, attachment))
+            return true;
+    return false;
 }

@@ -29,7 +29,7 @@
 #define BIND_RETRY_MS 2000
 /* A new mirror may arrive this much earlier than the record of its node. */
 #define UNKNOWN_NODE_MS 600000
-/* By then, the lease of a StatefulSet's pod on an unreachable node has expired. */
+/* No lease expires sooner. A longer one still keeps the replacement from starting. */
 #define FENCED_MS 15000
 
 /* Writes a Pod object, or deletes it if `body` is empty. Retries `workload` later on failure. */

@@ -29,7 +29,7 @@ struct attachment_record {
     /* The holder may have mounted a block device that no attacher can take from it. The expiry of
      * its lease then frees nothing. */
     bool is_pinned;
-    uint32_t lease_ms; /* It never falls while the holder stays the same. */
+    uint32_t lease_ms; /* It never falls while the holder uses the volume. */
 };
 
 /* This node's knowledge of the register, and its lease. */

@@ -81,6 +81,17 @@ static void stop_extending(struct attachment_lease *lease)
     lease->ticket = 0;
 }
 
+/* A lease gets shorter only while nothing uses the volume. */
+static uint32_t next_attachment_lease_ms(const struct control *control,
+                                         const struct attachment *attachment)
+{
+    const struct attachment_record *stored = &attachment->lease.record;
+    const bool is_relied_on =
+        stored->holder == control->config.node && attachment_is_in_use(control, attachment);
+    return (uint32_t)max_u64(attachment->wanted_lease_ms,
+                             is_relied_on ? stored->lease_ms : LEASE_MS_MIN);
+}
+
 void attachment_lease_write(const struct reconcile_context *ctx, struct attachment *attachment,
                             const struct attachment_record *record)
 {
@@ -99,8 +110,12 @@ void attachment_lease_write(const struct reconcile_context *ctx, struct attachme
         stop_extending(lease);
     }
     struct attachment_record next = *record;
-    next.lease_ms = (uint32_t)max_u64(
-        attachment->wanted_lease_ms, write.preserves_lease ? lease->record.lease_ms : LEASE_MS_MIN);
+    next.lease_ms = next_attachment_lease_ms(ctx->control, attachment);
+    if (next.lease_ms < lease->record.lease_ms) { /* So may a shorter lease. */
+        lease->until_boot_ms =
+            min_u64(lease->until_boot_ms, ctx->view->now.boot_ms + LEASE_HELD_MS(next.lease_ms));
+        stop_extending(lease);
+    }
     send_record(ctx, attachment, &next, write);
 }
 
@@ -190,7 +205,7 @@ void attachment_lease_keep(const struct reconcile_context *ctx, struct attachmen
         return;
     record.holder = ctx->control->config.node;
     if (lease->is_known && is_own) {
-        if (record.lease_ms < attachment->wanted_lease_ms ||
+        if (record.lease_ms != next_attachment_lease_ms(ctx->control, attachment) ||
             (lease->ballot.counter == 0 &&
              now_boot_ms + LEASE_HELD_MS(record.lease_ms) > lease->until_boot_ms + LEASE_RENEW_MS))
             attachment_lease_write(ctx, attachment, &record);

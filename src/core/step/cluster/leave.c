@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "controllers/csi.h"
+#include "controllers/lease_stops.h"
 #include "placement/eligibility.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
@@ -159,7 +160,8 @@ void leaving_tick(struct core *core)
     if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
         stop_rest(core);
     if (leave->step != LEAVE_STOPPING ||
-        (!late && (control_pods_count(core->control) > 0 || control_has_pin(core->control))))
+        (!late && (control_pods_count(core->control) > 0 || control_has_pin(core->control) ||
+                   (control_is_releasing(core->control) && strong_sees_majority(core)))))
         return;
     leave->step = LEAVE_ANNOUNCING;
     leave->until_boot_ms = BOOT_MS_NEVER;

@@ -1,6 +1,7 @@
 #include "shoal/shutdown.h"
 
 #include "controllers/csi.h"
+#include "controllers/lease_stops.h"
 #include "controllers/volume_replicas.h"
 #include "shoal/volume_replicas.h"
 #include "src/core/step/cluster/cluster.h"
@@ -47,8 +48,9 @@ bool core_shutdown_is_done(const struct core *core)
 static void hand_over(struct core *core, const struct control_view *view)
 {
     const char *claim_key = control_volume_awaiting_replica(core->control, view);
-    const bool is_released =
-        core_volumes_release(core) == CORE_RELEASE_DONE && !control_has_pin(core->control);
+    const bool is_released = core_volumes_release(core) == CORE_RELEASE_DONE &&
+                             !control_has_pin(core->control) &&
+                             !control_is_releasing(core->control);
     if ((claim_key != NULL || !is_released) && strong_sees_majority(core) &&
         core->now.boot_ms < core->shutdown.until_boot_ms)
         return;

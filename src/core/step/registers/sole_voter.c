@@ -10,7 +10,7 @@
 #define SOLE_VOTER_BYTES 25
 #define ROSTER_QUERY_MS  100
 #define ALONE_REFRESH_MS 5000
-/* Covers the refresh period and the longest restart that pods with leases survive. */
+/* Covers the refresh period and the longest restart that pods with the shortest lease survive. */
 #define ALONE_VALID_MS 20000
 
 static void store_sole_voter(struct core *core, enum sole_voter_state state)

@@ -218,6 +218,22 @@ START_TEST(an_old_version_pod_keeps_its_lease_when_the_agent_restarts)
 }
 END_TEST
 
+/* The pod was stopping, so its replacement is another holder. */
+START_TEST(a_rebooted_node_releases_the_lease_of_a_pod_that_is_gone)
+{
+    size_t holder = 0;
+    world.grace_ms = 20000;
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    (void)world_assignment_of_slot(&world, 0, 0, &holder);
+    world_apply_statefulset(&world, 0, 2, 1, "");
+    world_run(&world, 3000);
+    ck_assert_uint_eq(members().ready, 0);
+    world_restart(&world, holder, false, NULL);
+    await(1, 5000);
+}
+END_TEST
+
 START_TEST(a_lease_is_renewed_despite_a_backlog)
 {
     world_apply_statefulset(&world, 0, 1, 1, "");
@@ -305,6 +321,7 @@ int main(void)
     tcase_add_test(tcase, without_a_majority_a_pod_stops_in_time);
     tcase_add_test(tcase, unanswered_extensions_end_with_the_lease);
     tcase_add_test(tcase, a_stop_for_the_lease_is_counted_and_reported);
+    tcase_add_test(tcase, a_rebooted_node_releases_the_lease_of_a_pod_that_is_gone);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

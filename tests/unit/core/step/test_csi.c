@@ -552,6 +552,30 @@ START_TEST(an_attachment_that_outlasts_its_volume_is_deleted_after_the_unmount)
 }
 END_TEST
 
+/* The attacher keeps node 1 from releasing the lease. */
+START_TEST(the_lease_of_an_unmounted_volume_is_short)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *json = volume_with_handle("a");
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
+    (void)model_attachment_key(volume, name_of(1), key);
+    delete_object("csidrivers.storage.k8s.io//a.example");
+    register_driver(1, 9);
+    register_driver(2, 9);
+    put_volume("a", "a", "");
+    run_pod("a", name_of(1));
+    set_finalizers(key, json_pack("[s]", "external-attacher/a-example"));
+    report_attached(key);
+    delete_object("deployments.apps/default/a");
+    cluster_run(&c, 5000);
+    cluster_kill(&c, 1);
+    run_pod("a", name_of(2));
+    set_finalizers(key, json_array());
+    cluster_run(&c, 20000);
+    ck_assert(cluster_has(&c, 0, model_attachment_key(volume, name_of(2), key)));
+}
+END_TEST
+
 /* It says "attached" even if a power failure has undone its deletion. */
 START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
 {
@@ -754,6 +778,7 @@ int main(void)
     tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);
     tcase_add_test(tcase, the_claim_of_a_statefulset_has_a_uid_of_its_own);
     tcase_add_test(tcase, the_lease_of_a_volume_grows_with_its_pod);
+    tcase_add_test(tcase, the_lease_of_an_unmounted_volume_is_short);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

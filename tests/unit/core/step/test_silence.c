@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "model/load.h"
+#include "shoal/shutdown.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -393,6 +394,43 @@ START_TEST(a_deleted_pod_keeps_its_lease_until_its_node_releases_it)
 }
 END_TEST
 
+START_TEST(a_node_releases_its_leases_before_it_shuts_down)
+{
+    start(3);
+    apply_statefulset(SMALL);
+    const size_t runner = runner_from(0);
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].disk_extra_ms = 200;
+    cluster_step(&c, runner, &(struct event){.kind = EVENT_SHUTDOWN});
+    while (!core_shutdown_is_done(c.peers[runner].core))
+        cluster_run(&c, 1);
+    cluster_kill(&c, runner);
+    run_s(10);
+    EXPECT_PODS(2, 1);
+}
+END_TEST
+
+START_TEST(a_finished_run_frees_the_lease_that_its_pods_shared)
+{
+    start(3);
+    apply("cronjobs.batch/default/c",
+          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '* * * * "
+          "*', concurrencyPolicy: Forbid, jobTemplate: {spec: {completions: 3, parallelism: 3, "
+          "template: {spec: {restartPolicy: Never, " WHOLE_NODE "}}}}}}");
+    run_s(400);
+    cut_switch(true);
+    run_s(240);
+    cut_switch(false);
+    run_s(15);
+    EXPECT_PODS(3, 0);
+    for (size_t i = 0; i < 3; i++)
+        report(i, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED});
+    run_s(65);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_uint_eq(c.peers[i].pods_started, 2);
+}
+END_TEST
+
 static size_t deadlines_count;
 
 static void count_deadlines(const struct effects *effects)
@@ -440,6 +478,8 @@ int main(void)
                         (int)ARRAY_LENGTH(leases));
     tcase_add_test(tcase, a_deleted_pod_keeps_its_lease_until_its_node_releases_it);
     tcase_add_test(tcase, a_pod_gets_a_deadline_when_a_second_node_joins);
+    tcase_add_test(tcase, a_node_releases_its_leases_before_it_shuts_down);
+    tcase_add_test(tcase, a_finished_run_frees_the_lease_that_its_pods_shared);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);

@@ -12,5 +12,8 @@ const char *control_lease_stops(const struct control *control, boot_ms_t now_boo
  * lease, counts the stop in `assignment`. Call it before the pod is adopted or resumed. */
 void control_pod_killed(struct control *control, const struct control_view *view,
                         struct wire_assignment *assignment, const struct control_output *output);
+/* Returns true while this node is giving up a lease that nothing uses. If it stopped now, the next
+ * pod would wait for that lease to expire. O(leases). */
+bool control_is_releasing(const struct control *control);
 
 #endif
