@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/compare.h"
 #include "base/memory.h"
 #include "network/holding.h"
 #include "os/file.h"
@@ -117,6 +118,8 @@ struct flow_query {
     bool (*selects)(const struct flow_query *query, const struct flow *flow);
     const struct frontend *frontend; /* For `is_stale`. */
     const bool *is_udp_port;         /* For `is_missed`, by port: a frontend or pod has it. */
+    const uint32_t *ips;             /* For `is_attempt`; sorted. */
+    size_t ips_count;
 };
 
 static bool is_local_pod(const struct podnet *podnet, uint32_t ip)
@@ -181,6 +184,13 @@ static bool is_stale(const struct flow_query *query, const struct flow *flow)
 static bool is_unanswered(const struct flow_query *query, const struct flow *flow)
 {
     return (flow->status & UNANSWERED_MASK) == 0 && podnet_is_cluster_ip(query->podnet, flow->to);
+}
+
+static bool is_attempt(const struct flow_query *query, const struct flow *flow)
+{
+    return (flow->status & UNANSWERED_MASK) == IPS_DST_NAT &&
+           bsearch(&flow->backend.ip, query->ips, query->ips_count, sizeof(query->ips[0]),
+                   compare_u32_items) != NULL;
 }
 
 /* Returns true for a UDP flow that was not translated, although a new one would be. */
@@ -270,6 +280,16 @@ void podnet_forget_unanswered_flows(struct podnet *podnet)
     if (podnet->flows_socket != NULL &&
         request_by_status(podnet->flows_socket, 0, UNANSWERED_MASK) >= 0)
         forget((struct flow_query){.podnet = podnet, .selects = is_unanswered});
+}
+
+void podnet_forget_attempts(struct podnet *podnet, uint32_t *ips, size_t count)
+{
+    if (count == 0 || podnet->flows_socket == NULL ||
+        request_by_status(podnet->flows_socket, IPS_DST_NAT, UNANSWERED_MASK) < 0)
+        return;
+    qsort(ips, count, sizeof(ips[0]), compare_u32_items);
+    forget((struct flow_query){
+        .podnet = podnet, .selects = is_attempt, .ips = ips, .ips_count = count});
 }
 
 void podnet_forget_missed_flows(struct podnet *podnet)

@@ -263,6 +263,8 @@ void podnet_forget_flows(struct podnet *podnet, uint16_t port);
 /* Deletes the UDP conntrack entries whose backend has left the frontend, or whose client it no
  * longer accepts. */
 void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend);
+/* Deletes the entries of the flows that these backends have never responded to. Sorts `ips`. */
+void podnet_forget_attempts(struct podnet *podnet, uint32_t *ips, size_t count);
 
 /* Deletes the entries of connections that were sent elsewhere, without a response, before their
  * destination became a cluster IP. The next retransmission then reaches the Service. */

@@ -272,6 +272,35 @@ static void forget_flows(struct podnet *podnet, const struct change *change)
     }
 }
 
+static bool has_lost_all_backends(const struct frontend *before, const struct frontend *after)
+{
+    for (uint32_t i = 0; i < before->buckets_count; i++)
+        for (uint32_t j = 0; j < after->buckets_count; j++)
+            if (before->buckets[i].ip == after->buckets[j].ip)
+                return false;
+    return true;
+}
+
+/* A Service keeps its last backends while their nodes are silent. Once they are replaced, the
+ * clients that are still connecting to them choose again with their next SYN. */
+static void redirect_attempts(struct podnet *podnet, const struct change *changes, size_t count)
+{
+    MEM_AUTO uint32_t *ips = NULL;
+    size_t ips_count = 0, capacity = 0;
+    for (const struct change *change = changes; change < changes + count; change++)
+        for (size_t i = 0; i < change->new_count; i++) {
+            const struct frontend *after = &change->new[i];
+            const struct frontend *before = find_same(change->old, change->old_count, after);
+            if (before == NULL || !has_lost_all_backends(before, after))
+                continue;
+            for (uint32_t j = 0; j < before->buckets_count; j++) {
+                MEM_GROW(ips, ips_count, capacity);
+                ips[ips_count++] = before->buckets[j].ip;
+            }
+        }
+    podnet_forget_attempts(podnet, ips, ips_count);
+}
+
 /* Routes the cluster IPs that the changes have added, and stops routing the removed ones. */
 static int route_changes(struct podnet *podnet, const struct change *changes, size_t count,
                          struct error *error)
@@ -363,6 +392,8 @@ static int commit_owners(struct podnet *podnet, const struct podnet_owner *const
     if (podnet->frontends_synced && result == 0)
         result = route_changes(podnet, changes, count, error);
     podnet->service_routes_dirty |= result < 0;
+    if (podnet->frontends_synced && result == 0)
+        redirect_attempts(podnet, changes, count);
     for (size_t i = 0; i < count; i++) {
         if (podnet->frontends_synced && result == 0)
             forget_flows(podnet, &changes[i]);

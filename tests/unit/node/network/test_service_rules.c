@@ -906,6 +906,24 @@ static bool is_ready(int fd, short events, int wait_ms)
     return poll(&(struct pollfd){.fd = fd, .events = events}, 1, wait_ms) == 1;
 }
 
+START_TEST(a_connection_to_a_silent_backend_reaches_its_replacement)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    netns_enter(fixture.pods[0]);
+    ck_assert_int_eq(system("ip rule add ipproto tcp sport 80 blackhole"), 0);
+    netns_enter(fixture.node);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    const int fd = begin_connection(&fixture, fixture.client, VIRTUAL_IP, 8000);
+    ck_assert(!is_ready(fd, POLLOUT, 100));
+    frontend.backends++;
+    set(&fixture, 1, &frontend);
+    ck_assert(is_ready(fixture.listeners[1], POLLIN, 8000));
+    tear_down(&fixture);
+}
+END_TEST
+
 static struct held_packet next_held(struct hold_queue *queue)
 {
     struct held_packet packet;
@@ -1068,6 +1086,7 @@ int main(void)
     tcase_add_test(tcase, session_affinity_expires);
     tcase_add_test(tcase, a_service_without_backends_rejects_immediately);
     tcase_add_test(tcase, only_allocated_addresses_are_captured);
+    tcase_add_test(tcase, a_connection_to_a_silent_backend_reaches_its_replacement);
     tcase_add_test(tcase, a_connection_that_precedes_its_service_succeeds);
     tcase_add_test(tcase, node_port);
     tcase_add_test(tcase, loopback_leads_to_a_pod_unless_the_host_listens);
