@@ -19,7 +19,7 @@ groups:
         expr: max(shoal_failover_paused) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Many nodes disappeared at once, which may be a network partition."}
+        annotations: {summary: "A node reaches fewer than half of the nodes."}
       - alert: LimitAlmostReached
         expr: max by (limit) (shoal_limit_used / (shoal_limit_max > 0)) > 0.8
         for: 15m

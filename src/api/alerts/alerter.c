@@ -94,8 +94,8 @@ static void observe(struct alerter *alerter, const struct problem_list *list)
             .summary = buf_text(&summaries[i]),
             .hint = problem_hint(problem),
             .hides = problem->hides,
-            .is_suppressed = problem->is_routine || problem->cause[0] != '\0' ||
-                             (is_note && problem->hold_s == 0),
+            .is_suppressed = problem->is_routine || problem->is_muted ||
+                             problem->cause[0] != '\0' || (is_note && problem->hold_s == 0),
             .hold_s = problem->hold_s,
             .progress = problem->progress};
     }

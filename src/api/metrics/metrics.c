@@ -53,7 +53,7 @@ static void put_members(struct buf *out, const struct core_stats *stats)
     single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
            stats->local_health);
     single(out, "failover_paused", true,
-           "1 while failover is paused because many nodes failed at once.", stats->holding);
+           "1 while failover is paused because most nodes are unreachable.", stats->holding);
 }
 
 static void put_stats(struct buf *out, const struct core_stats *stats)

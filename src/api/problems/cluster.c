@@ -10,6 +10,9 @@
 #include "src/api/lookup/lookup.h"
 #include "src/api/problems/scan.h"
 
+/* A shorter silence does not count toward the hold time of an alert, however often it recurs. */
+#define BLIP_MS 45000
+
 const struct problem_type problem_node_down = {ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR,
                                                HOLD_NODE_S, HINT_NODE_DOWN};
 static const struct problem_type disk_pressure = {"DiskPressure", PROBLEM_SEVERITY_ERROR,
@@ -21,7 +24,7 @@ static const struct problem_type network_unavailable = {
 static const struct problem_type route_overlap = {"RouteOverlap", PROBLEM_SEVERITY_NOTE, 0,
                                                   HINT_ROUTE_OVERLAP};
 static const struct problem_type failover_paused = {"FailoverPaused", PROBLEM_SEVERITY_ERROR,
-                                                    HOLD_SHORT_S, HINT_FAILOVER_PAUSED};
+                                                    HOLD_NODE_S, HINT_FAILOVER_PAUSED};
 static const struct problem_type incomplete = {"Incomplete", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
                                                HINT_INCOMPLETE};
 static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
@@ -70,6 +73,8 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
     finding.message = message;
     finding.hides = buf_text(&prefix);
     finding.is_routine = member->status == CORE_MEMBER_SUSPECT;
+    /* A node that has lost most of its peers is more likely cut off itself. */
+    finding.is_muted = for_ms < BLIP_MS || scan->is_minority;
     finding.hint = finding.is_routine ? HINT_NODE_SUSPECT : HINT_NONE;
     scan_add(scan, &finding);
 }
@@ -101,23 +106,34 @@ static const char *explain_gaps(const struct core *core)
     return NULL;
 }
 
+static void add_minority(struct problem_scan *scan, const struct core_stats *stats)
+{
+    buf_auto_t message = BUF_INIT;
+    buf_printf(&message,
+               "node %s reaches only %u of %zu nodes, so it replaces only the pods of "
+               "Deployments, and preempts nothing",
+               scan->api->host.node_name, stats->members_alive + stats->members_suspect,
+               scan->nodes_count);
+    scan_add(scan,
+             &(struct finding){.type = &failover_paused,
+                               .label = "failover is paused",
+                               .message = buf_text(&message),
+                               .is_muted = scan_now_wall_ms(scan) < scan->down_wall_ms + BLIP_MS});
+}
+
 void diagnose_membership(struct problem_scan *scan)
 {
     const struct core *core = scan->api->host.core;
     struct core_stats stats;
+    core_stats(core, &stats);
+    scan->is_minority = stats.holding;
     CORE_MEMBERS_FOREACH (member, core)
         if (!visit_member(scan, member))
             break;
     if (scan->is_paused)
         return;
-    core_stats(core, &stats);
-    if (stats.holding)
-        scan_add(scan,
-                 &(struct finding){
-                     .type = &failover_paused,
-                     .label = "failover is paused",
-                     .message = "many nodes disappeared at once, which may be a network partition",
-                     .down_node = scan->down_node});
+    if (scan->is_minority)
+        add_minority(scan, &stats);
     if (explain_gaps(core) != NULL)
         scan_add(scan, &(struct finding){.type = &incomplete,
                                          .label = "this node",

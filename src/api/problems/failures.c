@@ -87,7 +87,7 @@ static void add_crashes(struct problem_scan *scan, const struct kube_failure_rec
     finding.message = buf_text(&message);
     finding.hint = is_oom ? HINT_REPEATED_OOM : HINT_NONE;
     finding.other_kind = &model_kind_pod;
-    finding.is_routine = record->loops; /* PodsNotReady has the alert. */
+    finding.is_muted = record->loops; /* PodsNotReady has the alert. */
     scan_add(scan, &finding);
 }
 

@@ -26,7 +26,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_UNKNOWN_CONDITION] = "See `shoal describe {object}`. The agent's log on that node has "
                                "details: `journalctl -u shoal`.",
     [HINT_FAILOVER_PAUSED] =
-        "Check the network between the nodes with `shoal net check`. Failover resumes by itself.",
+        "Check this node's network, and the power of the nodes that `shoal get nodes` shows as "
+        "down. Failover resumes when half of the nodes are reachable.",
     [HINT_INCOMPLETE] = "Try again in a few seconds, or query another node.",
     [HINT_QUARANTINED] = "Correct the object with `shoal edit {object}`. If it is not needed, run "
                          "`shoal delete {object}`.",

@@ -242,6 +242,7 @@ static void take_properties(struct problem_scan *scan, struct problem *problem,
     mem_free(problem->cause);
     problem->cause = cause_of(scan, finding);
     problem->is_routine = finding->is_routine;
+    problem->is_muted = finding->is_muted;
     problem->severity = finding->type->severity;
 }
 
@@ -277,15 +278,18 @@ static void create(struct problem_scan *scan, const struct finding *finding,
         json_object_set_new(scan->workload_problems, namespace_name, json_string(problem->key));
 }
 
-/* Adds a finding to its problem. One that needs attention by itself outranks those that are routine
- * or follow from another problem. */
+/* Adds a finding to its problem. One that needs attention by itself outranks those that start no
+ * alert, and any other outranks those that are routine. */
 static void merge(struct problem_scan *scan, struct problem *problem, const struct finding *finding)
 {
-    bool was_explained = problem->is_routine || problem->cause[0] != '\0';
-    bool is_explained = finding->is_routine || finding->down_node != 0 || finding->cause != NULL;
-    if (was_explained && !is_explained)
+    bool was_explained = problem->is_routine || problem->is_muted || problem->cause[0] != '\0';
+    bool is_explained = finding->is_routine || finding->is_muted || finding->down_node != 0 ||
+                        finding->cause != NULL;
+    const bool outranks =
+        (was_explained && !is_explained) || (problem->is_routine && !finding->is_routine);
+    if (outranks)
         take_properties(scan, problem, finding);
-    add_detail(scan, problem, finding, was_explained && !is_explained);
+    add_detail(scan, problem, finding, outranks);
 }
 
 /* Returns true, after recording the fact, if a limit excludes the finding's problem. */
@@ -332,7 +336,7 @@ void scan_add(struct problem_scan *scan, const struct finding *finding)
         return;
     struct finding subject = *finding;
     struct problem_type type = *finding->type;
-    if (finding->schedule.kind != NULL && !finding->is_routine) {
+    if (finding->schedule.kind != NULL && !finding->is_routine && !finding->is_muted) {
         type.reason = finding->schedule.reason;
         subject.type = &type;
         subject.kind = finding->schedule.kind;

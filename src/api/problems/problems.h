@@ -29,6 +29,7 @@ struct problem {
     /* The problems whose keys start with this prefix cannot be observed while this one lasts. */
     char *hides;
     bool is_routine; /* Healthy clusters also pass through this state, for example in a rollout. */
+    bool is_muted;   /* It starts no alert, because it may be brief or another problem has one. */
     /* How long the problem must last before it deserves an alert. A note with 0 never does. */
     uint32_t hold_s;
     uint64_t progress; /* Changes while the cluster is still working toward a solution. */

@@ -23,6 +23,7 @@ struct problem_scan {
     uint64_t after_node;
     struct store_assignment_cursor assignment;
     size_t nodes_count;
+    bool is_minority; /* This node reaches fewer than half of them. */
     /* The node that went down last, among those that are still down; 0 if there is none. */
     uint64_t down_node;
     wall_ms_t down_wall_ms;
@@ -61,7 +62,7 @@ struct finding {
     const char *cause;  /* Or from the problem with this key. */
     const char *hides;
     bool quotes_tenant; /* The message may contain any text that a tenant or a container chose. */
-    bool is_routine, is_public, is_credential;
+    bool is_routine, is_muted, is_public, is_credential;
     uint64_t progress;
     uint32_t occurrence; /* If nonzero, part of the key, so that each gets its own alert. */
     /* If `kind` is set, the object is a run of this schedule. Unless the finding is routine, it is

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
@@ -40,7 +41,10 @@ static const struct problem_type job_failed = {"JobFailed", PROBLEM_SEVERITY_ERR
 static bool is_starting(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms)
 {
     wall_ms_t created_wall_ms = 0;
-    return state->tone == TONE_WARN && state->restarts == 0 &&
+    /* As in "Init:ErrImagePull", and unlike "Init:0/1". */
+    const bool has_init_failed =
+        string_has_prefix(state->status, "Init:") && strchr(state->status, '/') == NULL;
+    return state->tone == TONE_WARN && !has_init_failed && state->restarts == 0 &&
            field_text(pod, "spec.nodeName")[0] != '\0' &&
            timestamp_parse(field_text(pod, "metadata.creationTimestamp"), &created_wall_ms) &&
            now_wall_ms < created_wall_ms + STARTUP_MS;
@@ -83,7 +87,8 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     finding.other = cause.other;
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
     finding.is_routine =
-        state.done ? !finding.kind->standalone : is_starting(pod, &state, scan_now_wall_ms(scan));
+        state.done ? !finding.kind->standalone
+                   : finding.down_node == 0 && is_starting(pod, &state, scan_now_wall_ms(scan));
     if (!state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
         scan_add(scan, &finding);
     json_decref(pod);
@@ -266,8 +271,41 @@ void attribute_clients(struct problem_scan *scan)
     }
 }
 
-static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
-                              struct finding finding)
+/* Returns true if a pod of the workload is within its termination grace period. Its replacement may
+ * need its name or its resources. */
+static bool awaits_termination(const struct problem_scan *scan, const uint8_t uid[static 16])
+{
+    const struct store *store = core_store(scan->api->host.core);
+    STORE_BRIEFS_FOREACH (brief, store, .workload_uid = uid) {
+        struct wire_assignment space;
+        if (brief->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+            continue;
+        const struct wire_assignment *pod = store_assignment_of_brief(store, brief, &space);
+        if (scan_now_wall_ms(scan) <
+            pod->stopping_wall_ms +
+                min_u64(((uint64_t)pod->grace_s + HOLD_NODE_S) * 1000, STARTUP_MS))
+            return true;
+    }
+    return false;
+}
+
+/* A start is no longer routine once it has left the workload without a Ready pod for a minute. */
+static void note_slow_start(struct problem_scan *scan, const uint8_t uid[static 16],
+                            struct finding finding)
+{
+    finding.type = &pods_not_ready;
+    const struct problem *found = scan_find(scan, &finding);
+    if (found == NULL || !found->is_routine)
+        return;
+    struct problem *problem = &scan->list.items[found - scan->list.items];
+    STORE_BRIEFS_FOREACH (pod, core_store(scan->api->host.core), .workload_uid = uid)
+        problem->is_muted |= pod->state < WIRE_ASSIGNMENT_STATE_STOPPING &&
+                             scan_now_wall_ms(scan) > pod->created_wall_ms + HOLD_SHORT_S * 1000;
+    problem->is_routine = !problem->is_muted;
+}
+
+static void diagnose_replicas(struct problem_scan *scan, const uint8_t uid[static 16],
+                              const json_t *workload, struct finding finding)
 {
     const json_t *status = json_object_get(workload, "status");
     const json_t *rollout = field_find(field_at(status, "conditions"), "type", "Progressing");
@@ -280,10 +318,14 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
         note_outage(scan, finding, ready_count == 0 && desired_count > 0);
     finding.progress =
         (uint64_t)field_number(status, per_node ? "updatedNumberScheduled" : "updatedReplicas", 0);
+    if (ready_count == 0)
+        note_slow_start(scan, uid, finding);
+    finding.is_routine = awaits_termination(scan, uid);
     add_vacancies(scan, field_at(status, "pendingSlots"), finding);
     const struct problem *explanation = find_explanation(scan, finding);
     if (string_equal(field_text(rollout, "reason"), "ProgressDeadlineExceeded")) {
         finding.type = &rollout_failed;
+        finding.is_routine = false;
         finding.cause = explanation != NULL ? explanation->key : NULL;
         add_failure(scan, finding, "the rollout", rollout);
     } else if (explanation == NULL && ready_count < desired_count) {
@@ -310,6 +352,10 @@ void diagnose_workload(struct problem_scan *scan, const struct store_object *obj
     base.label = title;
     schedule_find(scan, &base);
     base.down_node = scan_outage_after(scan, object);
-    if (field_at(workload, "metadata.deletionTimestamp") == NULL)
-        (kind->runs_to_completion ? diagnose_job : diagnose_replicas)(scan, workload, base);
+    if (field_at(workload, "metadata.deletionTimestamp") != NULL)
+        return;
+    if (kind->runs_to_completion)
+        diagnose_job(scan, workload, base);
+    else
+        diagnose_replicas(scan, object->uid, workload, base);
 }

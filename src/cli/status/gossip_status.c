@@ -204,7 +204,7 @@ static void show(struct cli *cli, const json_t *gossip, bool wide)
     fprintf(out, "Local health: %lld (0 is healthy)%s\n\n",
             (long long)field_number(gossip, "localHealth", 0),
             field_true(gossip, "failoverPaused")
-                ? "; failover is paused: many nodes disappeared at once"
+                ? "; failover is paused: fewer than half of the nodes are reachable"
                 : "");
     show_nodes(cli, field_at(gossip, "members"), wide);
     show_counters(cli, "Protocol", field_at(gossip, "protocol"), true);

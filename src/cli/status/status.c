@@ -304,7 +304,8 @@ static void show(struct status *status, bool problems_only)
     if (!problems_only)
         show_cluster(status);
     if (status->problems.count > 0)
-        show_section(status, TONE_BAD, "Problems", &status->problems);
+        show_section(status, status->has_failure ? TONE_BAD : TONE_WARN,
+                     status->has_failure ? "Problems" : "In progress", &status->problems);
     if (status->warnings.count > 0)
         show_section(status, TONE_WARN, "Warnings", &status->warnings);
     if (is_healthy(status))
@@ -343,7 +344,8 @@ static int report(struct status *status, const struct cli_arguments *arguments)
         code = show_json(status, problems_only);
     else
         show(status, problems_only);
-    return cli_flag(arguments, "check", false) && !is_healthy(status) ? CLI_FAILURE : code;
+    const bool needs_attention = status->has_failure || status->warnings.count > 0;
+    return cli_flag(arguments, "check", false) && needs_attention ? CLI_FAILURE : code;
 }
 
 static int run_status(struct cli *cli, const struct cli_arguments *arguments)

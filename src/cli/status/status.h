@@ -26,6 +26,7 @@ struct status {
     json_t *gossip, *nodes, *pods, *quarantines, *queue;
     json_t *lists; /* Object lists, keyed by the kind's plural name; see `status_kinds`. */
     struct problems problems; /* Failures that need attention. */
+    bool has_failure;         /* One of them is not routine. */
     struct problems warnings; /* Something needs attention. */
     struct problems notes;    /* Findings that may be harmless or cannot be fixed. */
 };

@@ -115,6 +115,7 @@ static void take_report(struct status *status)
         struct problems *section = string_equal(severity, "note")      ? &status->notes
                                    : string_equal(severity, "warning") ? &status->warnings
                                                                        : &status->problems;
+        status->has_failure |= section == &status->problems && !field_true(item, "routine");
         JSON_ARRAY_FOREACH (detail, details)
             problems_add(section, detail);
     }

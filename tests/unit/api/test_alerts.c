@@ -149,6 +149,38 @@ START_TEST(a_pod_has_five_minutes_to_start)
 }
 END_TEST
 
+/* Announces the node n2 or n3, which then never responds. */
+static void announce(uint8_t number, uint32_t incarnation)
+{
+    buf_auto_t payload = BUF_INIT;
+    struct wire_member member;
+    wire_member_init(&member);
+    member.node = number;
+    member.generation = 1;
+    member.incarnation = incarnation;
+    member.name = bytes_of_string(number == 2 ? "n2" : "n3");
+    member.address =
+        (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, number}, .port = 7600};
+    wire_put_member(&payload, &member);
+    rig_datagram(&rig, member.node, bytes_of_buf(&payload));
+}
+
+/* Runs with two nodes, and with three, of which this one is then a minority. */
+START_TEST(only_a_lasting_silence_causes_an_alert)
+{
+    again("PUT", HOOK, GENERIC, 200);
+    for (uint32_t blip = 0; blip < 3; blip++) {
+        for (uint8_t number = 2; number <= _i; number++)
+            announce(number, blip);
+        rig_skip(&rig, 50000);
+    }
+    ck_assert_str_eq(buf_text(&posted), "");
+    rig_skip(&rig, 40000);
+    EXPECT_HAS(buf_text(&posted), _i == 2 ? "n2/NodeDown" : "reaches only 1 of 3 nodes");
+    ck_assert_ptr_null(strstr(buf_text(&posted), _i == 2 ? "FailoverPaused" : "NodeDown"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/alerts");
@@ -161,6 +193,7 @@ int main(void)
     tcase_add_test(tcase, the_url_is_stored_sealed);
     tcase_add_test(tcase, a_failing_receiver_is_a_problem);
     tcase_add_test(tcase, a_pod_has_five_minutes_to_start);
+    tcase_add_loop_test(tcase, only_a_lasting_silence_causes_an_alert, 2, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

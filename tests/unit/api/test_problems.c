@@ -158,6 +158,29 @@ START_TEST(replicas_that_fit_nowhere_are_grouped_by_reason)
 }
 END_TEST
 
+START_TEST(a_rollout_is_routine_until_it_is_an_outage)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    rig_turn(&rig, 2000);
+    rig.pods_linger = true;
+    rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_STARTING};
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/web", "application/merge-patch+json",
+        "{\"spec\":{\"strategy\":{\"type\":\"Recreate\",\"rollingUpdate\":null},\"template\":{"
+        "\"spec\":{\"hostname\":\"new\"}}}}",
+        &response);
+    ck_assert(field_true(expect_problem(WEB_KEY "PodsMissing"), "routine"));
+    rig_skip(&rig, 50000);
+    ck_assert(!field_true(expect_problem(WEB_KEY "PodsMissing"), "routine"));
+    add_deployment("slow", "");
+    ck_assert(
+        field_true(expect_problem("namespace/default/deployment/slow/PodsNotReady"), "routine"));
+    rig_skip(&rig, 60000);
+    ck_assert(
+        !field_true(expect_problem("namespace/default/deployment/slow/PodsNotReady"), "routine"));
+}
+END_TEST
+
 START_TEST(a_failed_job_is_a_problem)
 {
     rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED};
@@ -657,6 +680,7 @@ int main(void)
     tcase_add_test(tcase, replicas_that_fit_nowhere_are_grouped_by_reason);
     tcase_add_test(tcase, the_name_of_a_compose_service_needs_no_pods);
     tcase_add_test(tcase, the_clients_of_a_workload_that_lost_its_node_follow_from_that_node);
+    tcase_add_test(tcase, a_rollout_is_routine_until_it_is_an_outage);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);
     tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0, ARRAY_LENGTH(viewers));

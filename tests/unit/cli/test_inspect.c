@@ -296,11 +296,15 @@ START_TEST(test_status_of_a_user_with_a_binding)
 }
 END_TEST
 
+#define STARTS PROBLEM("error\",\"routine\":true,\"reason\":\"PodsNotReady", "it starts", "b")
+
 static const struct {
     const char *report, *expected;
     int code;
 } checks[] = {
     {REPORT("n", PROBLEM("error", "it is odd", "a")), "Problems\n  a: it is odd\n", 1},
+    {REPORT("n", STARTS), "In progress\n  b: it starts\n", 0},
+    {REPORT("n", PROBLEM("error", "it is odd", "a") "," STARTS), "Problems\n  a: it is odd\n", 1},
     {REPORT("n", PROBLEM("warning", "it is odd", "a")), "Warnings\n  a: it is odd\n", 1},
     {REPORT("n", PROBLEM("note", "it is odd", "a")), "is well.\n\nNotes\n  a: it is odd\n", 0},
 };

@@ -145,6 +145,10 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
         buf_append_text(text, pod_info_is_finished(pod_info)
                                   ? "nothing: the pod has finished"
                                   : "nothing: each node has its own pod");
+    } else if (pod_info->present && pod_info->awaited) {
+        buf_append_text(text, "the pod keeps its slot until the wait ends, and stays if ");
+        why_name_node(view, pod_info->node, text);
+        buf_append_text(text, " returns");
     } else if (pod_info->present && is_stopping(pod_info) && !pod_info->moves) {
         buf_append_text(
             text, "a replacement starts when the pod has terminated, or earlier if both may run");
