@@ -243,6 +243,7 @@ static void put_pods(const struct service *service, size_t index, struct buf *po
         const bool takes = any_ready ? endpoints[i].ready : endpoints[i].serving;
         ingress_put_u8(pods, !takes                     ? INGRESS_POD_DRAINING
                              : endpoints[i].terminating ? INGRESS_POD_LAST_RESORT
+                             : endpoints[i].is_silent   ? INGRESS_POD_SILENT
                                                         : INGRESS_POD_READY);
     }
 }

@@ -32,6 +32,8 @@ struct gathering {
     const struct pod_template
         *pod_template; /* The previous pod's template; `ports` is cached for it. */
     const uint16_t *ports;
+    bool has_silent;   /* A pod on an unreachable node is presumed to serve. */
+    bool takes_silent; /* Such pods keep the readiness that they last reported. */
 };
 
 /* Adds to the Service's cost. Returns false once the total exceeds the budget of an entire
@@ -117,7 +119,7 @@ static bool recall_endpoint(struct gathering *gathering, const uint8_t pod_uid[s
 
 /* Returns false if the pod is not an endpoint. Sets neither `ready` nor `ports`. */
 static bool read_endpoint(struct gathering *gathering, const struct pod_template *pod_template,
-                          const struct store_assignment_brief *pod,
+                          const struct store_assignment_brief *pod, bool is_silent,
                           struct service_endpoint *ret_endpoint)
 {
     struct wire_assignment space;
@@ -131,7 +133,8 @@ static bool read_endpoint(struct gathering *gathering, const struct pod_template
         .ip = ip,
         .pod_name = text_of(gathering, assignment->pod_name),
         .node_name = "",
-        .serving = assignment->ready || assignment->ready_wall_ms != 0,
+        .is_silent = is_silent,
+        .serving = is_silent || assignment->ready || assignment->ready_wall_ms != 0,
         .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING};
     memcpy(ret_endpoint->pod_uid, assignment->pod_uid, sizeof(ret_endpoint->pod_uid));
     memcpy(ret_endpoint->object_uid, object_uid_of(assignment), sizeof(ret_endpoint->object_uid));
@@ -149,10 +152,17 @@ static bool add_endpoint(struct gathering *gathering, const struct workload *wor
         services_find_template(workload, pod->pod_uid, pod->template_hash ^ pod->mutation);
     if (!services_may_have_ip(pod->state) || pod_template == NULL || pod_template->is_deleted)
         return true;
-    const uint64_t source_hash = hash64_pair(hash64_pair(pod->node, pod->version_hash),
-                                             pod_template->serial << 1 | pod->awaited);
+    const bool may_serve = pod->presumption == STORE_PRESUMED_SERVING &&
+                           store_assignment(gathering->store, pod->node, pod->pod_uid)->ready;
+    const bool is_silent = may_serve && gathering->takes_silent;
+    gathering->has_silent |= may_serve;
+    if (pod->presumption != STORE_PRESUMED_NOTHING && !pod->awaited && !is_silent)
+        return true;
+    const uint64_t source_hash =
+        hash64_pair(hash64_pair(pod->node, pod->version_hash),
+                    pod_template->serial << 2 | 2u * is_silent | pod->awaited);
     if (!recall_endpoint(gathering, pod->pod_uid, source_hash, &endpoint) &&
-        !read_endpoint(gathering, pod_template, pod, &endpoint))
+        !read_endpoint(gathering, pod_template, pod, is_silent, &endpoint))
         return true;
     if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
         return false;
@@ -253,8 +263,9 @@ static bool is_same(const struct service_endpoint *a, const struct service_endpo
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 &&
            memcmp(a->object_uid, b->object_uid, sizeof(a->object_uid)) == 0 && a->node == b->node &&
            a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
-           a->ready == b->ready && string_equal(a->pod_name, b->pod_name) &&
-           string_equal(a->hostname, b->hostname) && string_equal(a->node_name, b->node_name) &&
+           a->ready == b->ready && a->is_silent == b->is_silent &&
+           string_equal(a->pod_name, b->pod_name) && string_equal(a->hostname, b->hostname) &&
+           string_equal(a->node_name, b->node_name) &&
            memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
 }
 
@@ -282,7 +293,8 @@ static void gather(const struct services *services, struct gathering *gathering)
             selected = services_template_selected(entry, &workload->templates[j]);
         if (!selected)
             continue;
-        STORE_BRIEFS_FOREACH (pod, gathering->store, .workload_uid = workload->uid)
+        STORE_BRIEFS_FOREACH (pod, gathering->store, .workload_uid = workload->uid,
+                              .with_presumed = true)
             if (!add_endpoint(gathering, workload, pod))
                 break;
     }
@@ -296,6 +308,18 @@ static void gather(const struct services *services, struct gathering *gathering)
             for (size_t j = 0; j < manual->spec.groups_count; j++)
                 add_group(gathering, &manual->spec.groups[j]);
     }
+}
+
+/* If no endpoint serves, gathers again with the pods of unreachable nodes. Only their agents may
+ * have stalled, and otherwise a client's connection succeeds as soon as the node is back. */
+static void keep_silent(const struct services *services, struct gathering *gathering)
+{
+    for (size_t i = 0; i < gathering->count; i++)
+        if (gathering->endpoints[i].ready || gathering->endpoints[i].serving)
+            return;
+    gathering->count = gathering->cost = 0;
+    gathering->takes_silent = true;
+    gather(services, gathering);
 }
 
 static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)
@@ -341,6 +365,8 @@ void services_read_endpoints(struct services *services, const struct services_so
     arena_init(&arena, SIZE_MAX);
     if (allowance > 0)
         gather(services, &gathering);
+    if (gathering.has_silent)
+        keep_silent(services, &gathering);
     settle_budget(services, entry, &gathering, allowance);
     keep_serving(&gathering);
     if (gathering.count > 1)

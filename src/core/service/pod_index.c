@@ -123,7 +123,7 @@ static size_t add_groups(struct pod_groups *groups, const struct store *store,
     const struct model_pairs labels = copy_labels(&groups->arena, &spec->labels);
     size_t count = 0;
     struct wire_assignment space;
-    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid) {
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid, .with_presumed = true) {
         if (services_find_template(workload, pod->pod_uid, pod->template_hash ^ pod->mutation) !=
             pod_template)
             continue;
@@ -157,7 +157,7 @@ struct pod_groups pod_groups_read(const struct workload *workload, const struct 
     struct pod_groups groups = {.count = 0};
     size_t count = 0;
     arena_init(&groups.arena, SIZE_MAX);
-    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid, .with_presumed = true)
         count += services_may_have_ip(pod->state);
     struct indexed_pod *pods = arena_alloc(&groups.arena, count, sizeof(*pods));
     for (size_t i = 0; i < workload->templates_count; i++)

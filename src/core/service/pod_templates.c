@@ -316,11 +316,11 @@ void services_read_workload(struct services *services, const struct services_sou
         reading.reload = true;
         reading.workload->changed = false;
     }
-    STORE_BRIEFS_FOREACH (pod, source->store, .workload_uid = uid) {
+    STORE_BRIEFS_FOREACH (pod, source->store, .workload_uid = uid, .with_presumed = true) {
         if (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
             pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
             continue; /* It has no address. */
-        reading.ready_count += pod->ready;
+        reading.ready_count += pod->ready && pod->presumption == STORE_PRESUMED_NOTHING;
         services->work_bytes += POD_BYTES;
         if (!is_covered(&reading, pod))
             read_pod(&reading, store_assignment(source->store, pod->node, pod->pod_uid));

@@ -133,6 +133,14 @@ static uint64_t publish_assignment(void *context, struct wire_assignment *assign
     return core->persist_sequence;
 }
 
+static void presume(void *context, const uint8_t workload_uid[static 16],
+                    const struct store_assignment_brief *pod, enum store_presumption presumption)
+{
+    struct core *core = context;
+    store_presume(core->store, pod, presumption);
+    services_assignments_changed(core->services, workload_uid);
+}
+
 static void persist_history(void *context, const struct wire_slot *slot,
                             const struct wire_assignment *history)
 {
@@ -281,6 +289,7 @@ struct control_output control_output_of(struct core *core)
         .request_lease = request_lease,
         .withdraw = withdrawals_begin,
         .await_assignment = notify_await_assignment,
+        .presume = presume,
         .publish_decline = publish_decline,
         .publish_status = publish_node_status,
         .send_usage = send_usage,

@@ -37,8 +37,8 @@ struct pod {
     uint16_t port;
     size_t listed_count; /* Backends that list the pod. */
     size_t taking_count; /* Backends that send it new requests. */
-    /* It is terminating or not Ready. It keeps no idle connection, because its node may be waiting
-     * for those to close. */
+    /* It is terminating, not Ready or silent. It keeps no idle connection, because its node may be
+     * waiting for those to close, or be dead. */
     bool is_leaving;
     struct idle_queue idle;
     size_t idle_count;
@@ -49,7 +49,8 @@ struct backend {
     RB_ENTRY(backend) node;
     struct balance_pod **pods; /* Pods that get new requests. */
     size_t pods_count;
-    size_t ready_count;  /* Those of them that are not terminating. */
+    size_t ready_count; /* Those of them that are not terminating. */
+    bool is_silent;
     struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;
     size_t held_count; /* Number of routes that refer to this backend. */
@@ -243,7 +244,8 @@ static bool list_pods(struct backends *backends, struct backend *backend, struct
         pod->listed_count++;
         pod->taking_count += takes;
         pod->is_leaving = role != INGRESS_POD_READY;
-        backend->ready_count += role == INGRESS_POD_READY;
+        backend->ready_count += role == INGRESS_POD_READY || role == INGRESS_POD_SILENT;
+        backend->is_silent |= role == INGRESS_POD_SILENT;
         MEM_GROW(backend->listed, backend->listed_count, listed_capacity);
         backend->listed[backend->listed_count++] = pod;
         if (!takes)
@@ -263,6 +265,7 @@ bool backends_set(struct backends *backends, struct bytes key, struct bytes valu
     backend->pods = NULL;
     backend->listed = NULL;
     backend->pods_count = backend->ready_count = backend->listed_count = 0;
+    backend->is_silent = false;
     bool good = list_pods(backends, backend, value);
     for (size_t i = 0; i < old_pods_count; i++)
         ((struct pod *)(void *)old_pods[i])->taking_count--;
@@ -276,14 +279,9 @@ bool backends_set(struct backends *backends, struct bytes key, struct bytes valu
     return good;
 }
 
-bool pod_is_removed(const struct pod *pod)
-{
-    return pod->listed_count == 0;
-}
-
 bool pod_is_leaving(const struct pod *pod)
 {
-    return pod->is_leaving || pod_is_removed(pod);
+    return pod->is_leaving || pod->listed_count == 0;
 }
 
 struct backend *backends_hold(struct backends *backends, const char *key)
@@ -307,6 +305,11 @@ void backend_release(struct backends *backends, struct backend *backend)
 size_t backend_ready_count(const struct backend *backend)
 {
     return backend->ready_count;
+}
+
+bool backend_is_silent(const struct backend *backend)
+{
+    return backend->is_silent;
 }
 
 size_t backend_pods_count(const struct backend *backend)

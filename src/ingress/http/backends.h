@@ -27,6 +27,8 @@ void backends_sweep(struct backends *backends);
 /* Count the pods that get new requests, with and without those that are terminating. */
 size_t backend_pods_count(const struct backend *backend);
 size_t backend_ready_count(const struct backend *backend);
+/* Returns true if those pods are on unreachable nodes. */
+bool backend_is_silent(const struct backend *backend);
 /* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
  * pod, or all are busy or were already tried. `request` must not be 0. */
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
@@ -39,9 +41,7 @@ struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t requ
 /* Returns where tickets.c keeps the backend's concurrency limit, which is NULL at first. */
 struct pod_limit **backend_limit(struct backend *backend);
 void pod_leave(struct backends *backends, struct pod *pod);
-/* Returns true if the pod is no longer in the table. */
-bool pod_is_removed(const struct pod *pod);
-/* Returns true if the pod is removed, terminating or not Ready. */
+/* Returns true if the pod is removed, terminating, not Ready or on an unreachable node. */
 bool pod_is_leaving(const struct pod *pod);
 /* Deprioritizes the pod for a few seconds after a failed connection attempt. */
 void pod_connect_failed(struct backends *backends, struct pod *pod);

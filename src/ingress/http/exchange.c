@@ -209,7 +209,8 @@ void exchange_connect(struct downstream *client)
 /* Returns false if the request's version has no usable pod. Otherwise the client may be freed. */
 static bool try_version(struct downstream *client)
 {
-    if (client->tries >= TRIES_MAX)
+    if (client->tries >= TRIES_MAX ||
+        (client->version != client->target && backend_is_silent(client->backend)))
         return false;
     if (ticket_begin(client))
         return true;
@@ -484,6 +485,12 @@ static void on_received(void *user, struct bytes data)
 
 /* ---- Failures */
 
+static bool may_retry(const struct downstream *client)
+{
+    return !client->responded && client->idempotent && client->sent_is_complete &&
+           client->response.size_bytes == 0;
+}
+
 static void try_another(struct downstream *client, bool connect_failed)
 {
     if (connect_failed)
@@ -506,7 +513,7 @@ static void on_ended(void *user)
         downstream_next(client);
     } else if (client->responded) {
         downstream_free(client);
-    } else if (client->idempotent && client->sent_is_complete && client->response.size_bytes == 0) {
+    } else if (may_retry(client)) {
         if (client->reused) /* The pod may be healthy, so it may get the request again. */
             client->request = downstream_next_number(client->http);
         try_another(client, !client->reused);
@@ -541,21 +548,28 @@ bool exchange_is_too_slow(const struct downstream *client)
  * pod that the request is still open (docs/adr/0203). */
 void exchange_check_pod(struct downstream *client)
 {
-    if (client->pod == NULL || !pod_is_leaving(client->pod) || stream_probe(client->upstream) ||
-        !pod_is_removed(client->pod))
+    if (client->pod == NULL || !pod_is_leaving(client->pod) || stream_probe(client->upstream))
         return;
-    if (client->responded)
-        /* Close the connection, so that the client can tell that the response is incomplete. */
-        downstream_free(client);
-    else
-        on_ended(client);
+    /* The silence may be short, so a request that has no alternative keeps its connection. */
+    if (!may_retry(client) || backend_pods_count(client->target->backend) == 0)
+        return;
+    client->was_sent = false; /* The pod has not rejected the request, so it may be held. */
+    try_another(client, true);
+}
+
+static void on_connect_timeout(struct downstream *client)
+{
+    /* The table may not show yet that the pod's node is silent, so the pod may be tried again. */
+    if (client->version == client->target && !pod_is_leaving(client->pod))
+        client->request = downstream_next_number(client->http);
+    try_another(client, true);
 }
 
 void exchange_check_time(struct downstream *client)
 {
     ASSERT(client->state != CLIENT_HEAD);
     if (client->state == CLIENT_CONNECT)
-        try_another(client, true);
+        on_connect_timeout(client);
     else if (client->state == CLIENT_HELD && client->ticket != NULL)
         downstream_respond(client, 504, "No pod of the Service became free in time.");
     else if (client->state == CLIENT_HELD)

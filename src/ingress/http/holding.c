@@ -1,7 +1,7 @@
-/* Holds the requests of a route whose pods start on demand, until a pod accepts them
- * (docs/adr/0120). A server that has just started may not listen yet, or may have a short accept
- * queue. The requests are therefore released through a window that grows while connections
- * succeed, and a request that cannot connect waits again. */
+/* Holds the requests of a route whose pods start on demand (docs/adr/0120) or are on unreachable
+ * nodes (docs/adr/0309), until a pod accepts them. A server that has just started may not listen
+ * yet, or may have a short accept queue. The requests are therefore released through a window that
+ * grows while connections succeed, and a request that cannot connect waits again. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -92,7 +92,7 @@ static uint32_t *owner_count(struct http *http, const struct target *target)
 /* A replaced process gets no more table updates, so it would wait in vain. */
 static bool may_hold(const struct http *http, const struct target *target)
 {
-    return target->is_on_demand && !http->stopping;
+    return (target->is_on_demand || backend_is_silent(target->backend)) && !http->stopping;
 }
 
 /* Moves a request between the lists of its queue. NULL stands for neither. */

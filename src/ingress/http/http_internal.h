@@ -369,7 +369,7 @@ void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);
 /* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
 bool exchange_is_too_slow(const struct downstream *client);
-/* Gives up on a pod that was removed from the routing table and is unreachable. */
+/* Repeats the request, if that is safe, when its pod is leaving and unreachable. */
 void exchange_check_pod(struct downstream *client);
 /* Handles an expired deadline. */
 void exchange_check_time(struct downstream *client);

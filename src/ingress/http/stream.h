@@ -81,7 +81,8 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
 /* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
 void stream_set_timeout(struct stream *stream, int timeout_ms);
 /* Starts sending a TCP keepalive probe every second. Returns false once the peer's host has
- * acknowledged nothing for about 3 s, and all that it sent has been read. */
+ * acknowledged nothing for about 3 s, and all that it sent has been read. The stream
+ * itself then survives at least a minute of silence. */
 bool stream_probe(struct stream *stream);
 /* Returns true if the stream is paused, and so has not noticed that its peer has closed it. */
 bool stream_has_hung_up(const struct stream *stream);

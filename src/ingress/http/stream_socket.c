@@ -21,6 +21,8 @@
  * with exponential backoff. */
 #define PROBES_MAX          3
 #define RETRANSMISSIONS_MAX 4
+/* The kernel counts from the last packet, which may precede the silence by KEEPALIVE_S. */
+#define PROBED_TIMEOUT_MS ((KEEPALIVE_S + 60) * 1000)
 
 void stream_set_options(struct stream *stream)
 {
@@ -48,8 +50,6 @@ void stream_set_timeout(struct stream *stream, int timeout_ms)
 bool stream_probe(struct stream *stream)
 {
     static const int interval_s = 1;
-    static const int probes_max =
-        127; /* The most that Linux allows. The caller gives up earlier. */
     struct tcp_info info = {0};
     socklen_t size_bytes = sizeof(info);
     int fd, unread_bytes;
@@ -57,11 +57,12 @@ bool stream_probe(struct stream *stream)
         return stream->part->probe(stream->part_user);
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
         return false;
+    if (stream->timeout_ms < PROBED_TIMEOUT_MS)
+        stream_set_timeout(stream, PROBED_TIMEOUT_MS);
     /* A pod may have exited while its complete response still waits for a slow client. */
     if (ioctl(fd, FIONREAD, &unread_bytes) == 0 && unread_bytes > 0)
         return true;
     if (!stream->is_probed) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes_max, sizeof(probes_max));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(interval_s));
     }

@@ -72,6 +72,9 @@ static bool visit(void *context, const struct service *service)
     mix(summary, &service->cluster_ip, sizeof(service->cluster_ip));
     mix(summary, &service->node_ports[0], sizeof(service->node_ports[0]));
     for (size_t i = 0; i < service->endpoints_count; i++) {
+        /* A node that started after another one died may not presume the same about its pods. */
+        if (service->endpoints[i].is_silent)
+            continue;
         mix(summary, service->endpoints[i].pod_uid, sizeof(service->endpoints[i].pod_uid));
         mix(summary, &service->endpoints[i].ready, sizeof(service->endpoints[i].ready));
     }

@@ -162,7 +162,10 @@ static void check_lost_endpoints(struct sim *sim, struct sim_node *node, const s
 {
     const struct service *service = service_of(node_services(node), app);
     struct core_member member;
+    bool has_choice = false;
     for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
+        has_choice |= service->endpoints[i].ready && !service->endpoints[i].is_silent;
+    for (size_t i = 0; has_choice && i < service->endpoints_count; i++)
         if (service->endpoints[i].ready &&
             core_member(node->core, service->endpoints[i].node, &member) && member.evictable)
             sim_break(sim, "invariant 20: m%u forwards %s to a node that it considers dead",

@@ -37,10 +37,10 @@ def frame(kind, key=b"", value=b""):
     return struct.pack(">IBH", 3 + len(key) + len(value), kind, len(key)) + key + value
 
 
-def backend(key, *addresses, finishing=(), terminating=()):
+def backend(key, *addresses, finishing=(), terminating=(), silent=()):
     """Each address is (ip, port)."""
     pods = [(address, 1) for address in addresses] + [(address, 0) for address in finishing]
-    pods += [(address, 2) for address in terminating]
+    pods += [(address, 2) for address in terminating] + [(address, 3) for address in silent]
     return frame(BACKEND, key.encode(), b"".join(socket.inet_aton(ip) + struct.pack(">HB", port, takes) for (ip, port), takes in pods))
 
 

@@ -156,6 +156,27 @@ class Holding(unittest.TestCase):
         self.add_pod()
         self.assertEqual(statuses(clients), {200: 1})
 
+    def test_a_silent_pod_that_works_gets_requests(self):
+        self.feed(on_demand=b"b/red/other")
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.edge.feed(backend("red/web:80", silent=[self.pod.getsockname()]))
+        self.assertEqual(statuses(self.send(5)), {200: 5})
+
+    def test_a_request_that_cannot_connect_waits_for_the_spare(self):
+        self.feed(on_demand=b"b/red/other")
+        mute = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0))
+        self.enterContext(socket.create_connection(mute.getsockname()))  # Fills the accept queue.
+        self.edge.feed(backend("red/web:80", mute.getsockname()))
+        clients = self.send(5, b"POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+        time.sleep(3.5)  # The first attempt times out before the node is declared dead.
+        self.edge.feed(backend("red/web:80", silent=[mute.getsockname()]))
+        self.await_load(5, 5, 4)  # One keeps trying.
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.add_pod()
+        self.assertEqual(statuses(clients), {200: 5})
+
     def test_a_namespace_has_a_limit(self):
         self.feed()
         clients = self.send(PER_NAMESPACE)

@@ -171,7 +171,7 @@ class Http(unittest.TestCase):
                   routes("default/web", ("", "/", False, "web"), **options))
 
     def ask(self, path="/", method="GET", body=None, **headers):
-        client = http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=10)
+        client = http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=30)
         try:
             client.request(method, path, body, {name.replace("_", "-"): value for name, value in headers.items()})
             answer = client.getresponse()
@@ -399,9 +399,12 @@ class Http(unittest.TestCase):
         self.assertIn("one", answers[0][1])
 
     def test_dead_machine(self):
-        """The dead node closes no connections. Once its pods leave the table, retryable requests go to other pods."""
+        """The dead node closes no connections. Once its pods leave the table, retryable requests go to other pods.
+
+        Other requests wait for as long as their route allows.
+        """
         with socket.create_server(("127.0.0.1", 0)) as mute:
-            self.feed(backend("web", mute.getsockname()), routes("a", ("", "/", False, "web")))
+            self.feed(backend("web", mute.getsockname()), routes("a", ("", "/", False, "web"), silence_ms=8000))
             answers = []
             threads = [threading.Thread(target=lambda method=method: answers.append(self.ask("/", method)[0])) for method in ("GET", "POST")]
             for thread in threads:
@@ -415,22 +418,43 @@ class Http(unittest.TestCase):
                 thread.join()
             for connection in asked:
                 connection.close()
-            self.assertEqual(sorted(answers), [200, 502])
+            self.assertEqual(sorted(answers), [200, 504])
+
+    def test_a_short_silence_cuts_no_stream(self):
+        """The silence lasts until the proxy has repeated another request to the same pod."""
+        with socket.create_server(("127.0.0.1", 0)) as pod, contextlib.ExitStack() as stack:
+            self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
+            client, other_client = (stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 30)) for _ in range(2))
+            senders = []
+            for each in client, other_client:
+                each.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+                senders.append(stack.enter_context(pod.accept()[0]))
+                senders[-1].recv(4096)
+            senders[0].sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            self.assertIn(b" 200 ", client.recv(4096))
+            for sender in senders:
+                drop_packets(sender)
+            self.feed(backend("web", self.pods[0].address))
+            self.assertIn(b" 200 ", other_client.recv(4096))
+            detach_filter = 27
+            senders[0].setsockopt(socket.SOL_SOCKET, detach_filter, 0)
+            senders[0].sendall(b"token")
+            self.assertEqual(client.recv(4096), b"token")
 
     def test_a_removed_pod_finishes_its_requests(self):
         """The pod stays silent until the proxy has given up on a dead one that was removed at the same time."""
         with socket.create_server(("127.0.0.1", 0)) as pod, contextlib.ExitStack() as stack:
             self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
             pairs = []
-            for _ in range(2):
+            for method in (b"POST", b"GET"):
                 client = stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 30))
-                client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+                client.sendall(method + b" / HTTP/1.1\r\nHost: a\r\n\r\n")
                 pairs.append((client, stack.enter_context(pod.accept()[0])))
                 pairs[-1][1].recv(4096)
             (client, alive), (other_client, dead) = pairs
             drop_packets(dead)
-            self.feed()
-            self.assertIn(b" 502 ", other_client.recv(4096))
+            self.feed(backend("web", self.pods[0].address))
+            self.assertIn(b" 200 ", other_client.recv(4096))
             alive.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
             self.assertIn(b" 204 ", client.recv(4096))
 
@@ -439,9 +463,9 @@ class Http(unittest.TestCase):
         with socket.create_server(("127.0.0.1", 0)) as pod, contextlib.ExitStack() as stack:
             self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
             pairs = []
-            for _ in range(2):
+            for method in (b"POST", b"GET"):
                 client = stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 30))
-                client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+                client.sendall(method + b" / HTTP/1.1\r\nHost: a\r\n\r\n")
                 pairs.append((client, stack.enter_context(pod.accept()[0])))
                 pairs[-1][1].recv(4096)
             (client, sender), (other_client, silent) = pairs
@@ -454,8 +478,8 @@ class Http(unittest.TestCase):
             drop_packets(sender)
             sent -= struct.unpack("i", fcntl.ioctl(sender, termios.TIOCOUTQ, bytes(4)))[0]
             drop_packets(silent)
-            self.feed()
-            self.assertIn(b" 502 ", other_client.recv(4096))
+            self.feed(backend("web", self.pods[0].address))
+            self.assertIn(b" 200 ", other_client.recv(4096))
             received = 0
             while received < sent and (piece := client.recv(1 << 20)):
                 received += piece.count(b"x")

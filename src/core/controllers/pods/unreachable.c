@@ -10,6 +10,7 @@
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/permits.h"
+#include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/attempts.h"
 #include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
@@ -140,11 +141,77 @@ static void update_awaited(const struct reconcile_context *ctx, struct control_w
         }
 }
 
+/* ---- Pods that may still get traffic (docs/adr/0309) */
+
+/* A spare takes over once it is Ready. Any other replacement excludes the pod from its start. */
+static bool is_relieved(const struct store *store, const struct control_workload *workload,
+                        uint32_t ordinal)
+{
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    if (workload->on_silence != SILENCE_START_SPARE)
+        return is_replaced(store, slot);
+    STORE_BRIEFS_FOREACH (other, store, .slot = &slot)
+        if (other->ready)
+            return true;
+    return false;
+}
+
+static bool may_serve(const struct control_view *view, const struct control_workload *workload,
+                      const struct store_assignment_brief *pod)
+{
+    version_auto_t version = {.spec = NULL};
+    struct volume_constraints place;
+    if (!workload->controller->per_node && (!workload_has_slot(workload, pod->ordinal) ||
+                                            is_relieved(view->store, workload, pod->ordinal)))
+        return false;
+    if (pod->state != WIRE_ASSIGNMENT_STATE_RUNNING || is_run_over(view, workload, pod) ||
+        unreachable_was_deleted(view->store, workload, pod->ordinal, pod->pod_uid) ||
+        !version_of_template(view, workload, pod->template_hash, &version))
+        return false;
+    /* A failover discards the writes that the pod has accepted since its node fell silent. */
+    volume_constraints(view, version.spec, pod->ordinal, &place);
+    return !place.fails_over && (place.node == 0 || place.node == pod->node);
+}
+
+static enum store_presumption presume(const struct reconcile_context *ctx,
+                                      struct control_workload *workload,
+                                      const struct store_assignment_brief *pod,
+                                      enum store_presumption before)
+{
+    const boot_ms_t end_boot_ms = wait_end_of_pod(ctx->view, workload, pod, SILENCE_FAIL);
+    if (before == STORE_PRESUMED_GONE || end_boot_ms == 0 || workload->deleted)
+        return STORE_PRESUMED_GONE;
+    if (before != STORE_PRESUMED_RUNNING && may_serve(ctx->view, workload, pod))
+        return STORE_PRESUMED_SERVING;
+    return workload_has_reached(ctx, workload, end_boot_ms) ? STORE_PRESUMED_GONE
+                                                            : STORE_PRESUMED_RUNNING;
+}
+
+/* A presumption only weakens during one silence, so that a dead pod never returns to a Service. */
+static void update_presumed(const struct reconcile_context *ctx, struct control_workload *workload,
+                            uint64_t lost_node)
+{
+    for (int is_stale = !workload->awaits_node; is_stale <= 1; is_stale++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = is_stale) {
+            if (!is_stale && !pod->awaited)
+                continue;
+            const enum store_presumption presumption =
+                presume(ctx, workload, pod,
+                        pod->node == lost_node ? STORE_PRESUMED_NOTHING : pod->presumption);
+            if (presumption != pod->presumption)
+                ctx->output->presume(ctx->output->context, workload->uid, pod, presumption);
+        }
+}
+
+/* ---- Entry points */
+
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     if (workload->awaits_node || workload->on_silence != SILENCE_START_SPARE ||
         profiles_have_toleration(workload))
         update_awaited(ctx, workload, 0);
+    update_presumed(ctx, workload, 0);
     stop_deleted(ctx, workload);
 }
 
@@ -177,6 +244,7 @@ void control_node_lost(struct control *control, const struct control_view *view,
         if (affected.items[i]->on_silence == SILENCE_RESTART) /* Back off during the wait. */
             deaths_note(&ctx, affected.items[i]);
         update_awaited(&ctx, affected.items[i], node);
+        update_presumed(&ctx, affected.items[i], node);
     }
     mem_free(affected.items);
 }

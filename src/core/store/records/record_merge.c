@@ -152,6 +152,8 @@ enum store_verdict incoming_keep(struct incoming *incoming, uint32_t id, struct 
         workload_set_hashes(store, record->workload, incoming->workload_hashes);
     record->awaited = record->awaited && !is_new;
     record->given_up = record->given_up && !is_new;
+    if (is_new)
+        record->presumption = STORE_PRESUMED_NOTHING;
     record_pack(store, record, encoded);
     record_attach(store, id);
     record_timer_clear(store, &record->timer);

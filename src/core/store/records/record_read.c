@@ -66,6 +66,12 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
     return has_stale_node(store, record);
 }
 
+void store_presume(struct store *store, const struct store_assignment_brief *pod,
+                   enum store_presumption presumption)
+{
+    record_at(store, pod->record)->presumption = presumption & 3;
+}
+
 bool store_assignment_is_awaited(const struct store *store, uint64_t node,
                                  const uint8_t pod_uid[static 16])
 {
@@ -145,7 +151,9 @@ static uint32_t slot_walk_next(struct store_assignments_walk *walk)
              memcmp(workload_at(store, record->workload)->uid, last->workload_uid, 16) != 0) ||
             (walk->slot != NULL && record->ordinal != last->ordinal))
             break;
-        if (record_is_stale(store, record) == walk->is_stale)
+        if (record_is_stale(store, record) == walk->is_stale ||
+            (walk->with_presumed && (record->presumption == STORE_PRESUMED_SERVING ||
+                                     record->presumption == STORE_PRESUMED_RUNNING)))
             return walk_reach(walk, id);
     }
     return INDEX_NONE;
@@ -165,6 +173,9 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
     walk->brief = *brief_cache_get(walk->store, id);
     walk->brief.awaited = is_awaited(walk->store, record_at(walk->store, id));
     walk->brief.given_up = record_at(walk->store, id)->given_up;
+    walk->brief.presumption = has_stale_node(walk->store, record_at(walk->store, id))
+                                  ? record_at(walk->store, id)->presumption
+                                  : STORE_PRESUMED_NOTHING;
     walk->brief.ready = walk->brief.ready && !walk->brief.awaited;
     return &walk->brief;
 }

@@ -18,6 +18,7 @@ enum ingress_pod_role {
     INGRESS_POD_DRAINING, /* It only finishes its requests. */
     INGRESS_POD_READY,
     INGRESS_POD_LAST_RESORT, /* It is terminating, but gets the requests that cannot wait. */
+    INGRESS_POD_SILENT,      /* Its node is unreachable. A request that cannot connect waits. */
 };
 
 enum ingress_frame_kind {

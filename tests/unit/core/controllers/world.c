@@ -146,6 +146,13 @@ static void await_assignment(void *context, uint64_t node, const uint8_t pod_uid
     (void)store_await_assignment(port->node->store, node, pod_uid, awaited);
 }
 
+static void presume(void *context, const uint8_t workload_uid[static 16],
+                    const struct store_assignment_brief *pod, enum store_presumption presumption)
+{
+    const struct port *port = context;
+    store_presume(port->node->store, pod, presumption);
+}
+
 static void publish_decline(void *context, struct wire_decline *decline)
 {
     struct port *port = context;
@@ -202,6 +209,7 @@ static struct control_output output_of(struct port *port)
         .write_object = write_record,
         .persist_history = keep_past,
         .await_assignment = await_assignment,
+        .presume = presume,
         .publish_decline = publish_decline,
         .request_lease = ask_lease,
         .withdraw = withdraw,

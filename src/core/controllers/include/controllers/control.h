@@ -14,7 +14,7 @@
 #include "base/time.h"
 #include "effect/effects.h"
 #include "placement/allocator.h"
-#include "store/store.h"
+#include "store/assignments.h"
 #include "wire/wire.h"
 
 struct control;
@@ -203,6 +203,9 @@ struct control_output {
     /* Calls `store_await_assignment` and notifies readers. */
     void (*await_assignment)(void *context, uint64_t node, const uint8_t pod_uid[static 16],
                              bool awaited);
+    /* Calls `store_presume` and notifies Services. */
+    void (*presume)(void *context, const uint8_t workload_uid[static 16],
+                    const struct store_assignment_brief *pod, enum store_presumption presumption);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context); /* `control_allocator` has changed. */
     /* Sends usage to a node. It must fit in one message (see `struct wire_usage`). */

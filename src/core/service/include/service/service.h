@@ -1,5 +1,5 @@
 /* The cluster's Services, resolved to addresses, ports and endpoints. The result is the same on
- * every node that has the same objects and assignments.
+ * every node that has the same objects and assignments, and presumes the same about silent nodes.
  *
  * Callers get the table from `core_services` (shoal/core.h), after an EFFECT_SERVICES or at any
  * time. It is valid until the next `core_step` or `core_services`. To follow changes, call
@@ -31,6 +31,8 @@ struct service_endpoint {
     /* The endpoint gets new requests: it is serving and not terminating, or
      * publishNotReadyAddresses is set, or it is serving and no other endpoint is ready. */
     bool ready;
+    /* Its node is unreachable, and it is ready only because no other endpoint is. */
+    bool is_silent;
     /* The target port for each Service port, in host byte order; 0 if the pod has no port of that
      * name. */
     const uint16_t *ports;

@@ -64,6 +64,18 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
 /* Returns true if the assignment is visible only because of `store_await_assignment`. */
 bool store_assignment_is_awaited(const struct store *store, uint64_t node,
                                  const uint8_t pod_uid[static 16]);
+/* What the network assumes about a pod whose node is stale (docs/adr/0309). Each value after the
+ * first is weaker than the one before. */
+enum store_presumption {
+    STORE_PRESUMED_NOTHING, /* The node is not stale, or the controllers have not decided yet. */
+    STORE_PRESUMED_SERVING, /* If it was Ready, a Service without another endpoint uses it. */
+    STORE_PRESUMED_RUNNING, /* NetworkPolicies still know its address. */
+    STORE_PRESUMED_GONE,
+};
+struct store_assignment_brief;
+/* The setting is not replicated. */
+void store_presume(struct store *store, const struct store_assignment_brief *pod,
+                   enum store_presumption presumption);
 /* Drops all records of another node, and returns their newest generation, or 0 if it had none. */
 uint64_t store_drop_node(struct store *store, uint64_t node);
 /* Drops all records of a node that has been dead for a day. Its known generations are then rejected
@@ -101,6 +113,7 @@ struct store_assignment_brief {
     bool ended_by_failure;
     bool awaited;  /* Kept although its node is stale; see `store_await_assignment`. */
     bool given_up; /* That function was last called with false. */
+    enum store_presumption presumption;
     uint32_t rank;
     uint32_t node_deaths;
     uint32_t attempt, ended_attempt;

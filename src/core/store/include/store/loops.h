@@ -55,7 +55,8 @@ struct store_assignments_walk {
     const uint8_t *workload_uid;
     const struct wire_slot *slot;
     const struct store_assignment_cursor *after;
-    bool is_stale; /* Select those that are hidden because their nodes are dead instead. */
+    bool is_stale;      /* Select those that are hidden because their nodes are dead instead. */
+    bool with_presumed; /* Also select the hidden ones that are presumed to run or serve. */
 
     uint64_t node;
     struct store_position position;
