@@ -80,7 +80,7 @@ static const struct cause_rule vacancy_rules[] = {
     {NULL, "no PersistentVolume matches", NULL, HINT_CLAIM_UNMATCHED},
     {NULL, "the data of claim \"", "has newer data", HINT_NEWER_VOLUME},
     {NULL, "the data of claim \"", "the pod starts there when", HINT_CLAIM_NODE_DOWN},
-    {NULL, "the data of claim \"", "is promoted automatically", HINT_CLAIM_BUSY},
+    {NULL, "the data of claim \"", "is promoted automatically", HINT_CLAIM_FAILS_OVER},
     {NULL, "the data of claim \"", "whose disk has failed", HINT_CLAIM_DISK_FAILED},
     {NULL, "the data of claim \"", "volume failover", HINT_CLAIM_HAS_REPLICA},
     {NULL, "the data of claim \"", NULL, HINT_CLAIM_BUSY},

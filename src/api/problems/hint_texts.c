@@ -140,6 +140,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "storage class. See `shoal describe pvc/{other} -n {namespace}`.",
     [HINT_CLAIM_BUSY] =
         "Wait until the volume is available. `shoal volume list -n {namespace}` shows its state.",
+    [HINT_CLAIM_FAILS_OVER] = "Wait for the volume's lease to expire, or bring its node back. To "
+                              "shorten later waits, run `shoal annotate pvc/{other} -n {namespace} "
+                              "--overwrite shoal.dev/failover-seconds=15`.",
     [HINT_CLAIM_DELETING] =
         "Save any data that you need, stop the pods that still use the PVC, and create it again. "
         "`shoal volume list -n {namespace}` shows those pods.",

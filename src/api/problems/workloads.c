@@ -61,7 +61,12 @@ static bool is_about_claim(const char *reason)
 /* Takes ownership of `pod`, which may be NULL. */
 static void add_pod(struct problem_scan *scan, json_t *pod, struct finding finding)
 {
-    const char *node = field_text(pod, "spec.nodeName"), *detail = pod_state_message(pod);
+    const char *node = field_text(pod, "spec.nodeName");
+    /* The controllers then explain the wait, and what the containers last reported is outdated. */
+    const bool is_awaited = finding.down_node != 0 &&
+                            string_equal(field_text(pod, "status.reason"), STORE_REASON_NODE_LOST);
+    const char *detail = is_awaited ? field_text(pod, "status.message") : pod_state_message(pod);
+    const bool awaits_claim = (node[0] == '\0' || is_awaited) && is_about_claim(detail);
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     struct pod_state state;
     struct pod_cause cause;
@@ -73,16 +78,17 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     buf_printf(&message, "%s%s%s",
                string_equal(state.status, "Running") ? "not ready" : state.status,
                detail[0] != '\0' ? ": " : "", detail);
-    if (node[0] == '\0' && !state.done)
+    if ((node[0] == '\0' || awaits_claim) && !state.done)
         pod_cause_of_vacancy(detail, &cause);
     else
         pod_cause_find(pod, scan_now_wall_ms(scan), &cause);
     finding.type = state.done ? &pod_failed : &pods_not_ready;
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
-    finding.hint =
-        node[0] != '\0' && finding.down_node != 0 && !state.done ? HINT_POD_NODE_DOWN : cause.hint;
-    finding.quotes_tenant = node[0] != '\0' || !is_about_claim(detail);
+    finding.hint = node[0] != '\0' && finding.down_node != 0 && !state.done && !awaits_claim
+                       ? HINT_POD_NODE_DOWN
+                       : cause.hint;
+    finding.quotes_tenant = !awaits_claim;
     finding.container = cause.container;
     finding.other = cause.other;
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */

@@ -18,6 +18,7 @@
 #include "src/core/controllers/claims/matching.h"
 #include "src/core/controllers/claims/siblings.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/silence.h"
 
 /* The cost of reading one PVC's binding, added to `read_bytes`. */
 #define BINDING_BYTES 128
@@ -414,6 +415,37 @@ static bool is_failover_automatic(const struct store *store, const struct store_
     return !MODEL_REPLICATION_OF(object, &plan) || plan.fails_over;
 }
 
+boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_binding *binding)
+{
+    const struct control_node node = node_find(view, binding->node);
+    const struct silence_cost cost = {.action = SILENCE_FAIL_OVER,
+                                      .toleration_s = binding->lease_ms / 1000};
+    return binding->promoting || node.presence == CONTROL_NODE_PRESENT
+               ? 0
+               : silence_deadline(view, &node, cost);
+}
+
+static void explain_promotion(const struct control_view *view,
+                              const struct volume_constraints *place, struct buf *why)
+{
+    struct model_binding binding;
+    if (!place->fails_over || !is_failover_automatic(view->store, place->pvc) ||
+        !volumes_binding(view, place->pvc, &binding)) {
+        buf_append_text(why, "`shoal volume failover` promotes");
+        return;
+    }
+    const boot_ms_t end_boot_ms = volumes_wait_end(view, &binding);
+    buf_append_text(why, "is promoted automatically ");
+    if (end_boot_ms == BOOT_MS_NEVER)
+        buf_append_text(why, "when most nodes are reachable");
+    else if (end_boot_ms > view->now.boot_ms)
+        buf_printf(why, "in %llu s",
+                   (unsigned long long)(end_boot_ms - view->now.boot_ms + 999) / 1000);
+    else
+        buf_append_text(why, "once the volume's lease has expired");
+    buf_append_text(why, ", if it is recent enough and the pod may run there");
+}
+
 /* Appends what happens next to a pod whose volumes are on a node that is down. */
 static void explain_absence(const struct control_view *view, const struct volume_constraints *place,
                             struct buf *why)
@@ -425,18 +457,16 @@ static void explain_absence(const struct control_view *view, const struct volume
     if (control_volume_has_newer_orphan(view, place->pvc->key, why))
         return;
     search_replicas(view, place->pvc, &search);
-    if (search.withheld.node != 0)
+    if (search.withheld.node != 0) {
         model_replica_explain_withheld(place->pvc->key, search.withheld.withheld, why);
-    else if (search.newest.node == 0)
+    } else if (search.newest.node == 0) {
         buf_printf(why, "the pod starts there when the %s",
                    member_of(view, place->node) == NULL ? "node returns" : "disk works again");
-    else
-        buf_printf(
-            why, "%s has a replica from %s, which %s", search.newest.node_name,
-            timestamp_format(search.newest.instant_wall_ms, time),
-            place->fails_over && is_failover_automatic(view->store, place->pvc)
-                ? "is promoted automatically if it is recent enough and the pod may run there"
-                : "`shoal volume failover` promotes");
+    } else {
+        buf_printf(why, "%s has a replica from %s, which ", search.newest.node_name,
+                   timestamp_format(search.newest.instant_wall_ms, time));
+        explain_promotion(view, place, why);
+    }
 }
 
 bool volumes_why(const struct control_view *view, const struct model_workload *spec,

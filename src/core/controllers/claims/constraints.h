@@ -59,6 +59,8 @@ bool volumes_can_provision(const struct control_view *view, const struct store_o
 /* Returns true if a PVC pins the pod to one node or is not bound yet. */
 bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
                      uint32_t ordinal);
+/* Returns when the silence of the volume's node permits a failover, as `silence_deadline` does. */
+boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_binding *binding);
 /* Returns true, and appends the reason, if the pod's PVCs rule out every node. */
 bool volumes_why(const struct control_view *view, const struct model_workload *spec,
                  uint32_t ordinal, struct buf *why);

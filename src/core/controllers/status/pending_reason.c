@@ -138,6 +138,11 @@ static void unreachable_describe(const struct control_view *view,
                                  const struct control_workload *workload,
                                  const struct wire_slot *slot, uint64_t node, struct buf *text)
 {
+    version_auto_t version = {.spec = NULL};
+    /* The pod moves with its volume, however long its own wait is. */
+    if (!workload->once.applies && version_current(view, workload, &version) &&
+        volumes_why(view, version.spec, slot->ordinal, text))
+        return;
     boot_ms_t end_boot_ms = 0;
     STORE_BRIEFS_FOREACH (pod, view->store, .slot = slot)
         if (pod->awaited)

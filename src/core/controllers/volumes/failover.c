@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/silence.h"
 #include "src/core/controllers/volumes/replication.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
@@ -184,11 +183,7 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
 static bool has_waited_for_node(const struct control_view *view,
                                 const struct model_binding *binding)
 {
-    const struct control_node node = node_find(view, binding->node);
-    const struct silence_cost cost = {.action = SILENCE_FAIL_OVER,
-                                      .toleration_s = binding->lease_ms / 1000};
-    return binding->promoting || node.presence == CONTROL_NODE_PRESENT ||
-           view->now.boot_ms >= silence_deadline(view, &node, cost);
+    return view->now.boot_ms >= volumes_wait_end(view, binding);
 }
 
 static void take(const struct reconcile_context *ctx, struct tracked_volume *volume)

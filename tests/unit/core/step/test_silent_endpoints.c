@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/load.h"
 #include "service/policy.h"
+#include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define DEPLOYMENT "deployments.apps/default/w"
@@ -179,10 +180,14 @@ START_TEST(a_pod_whose_volume_fails_over_gets_no_traffic)
                 "[ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
                 _i ? "automatic" : "manual");
     apply(CLAIM, text);
-    serve(false, "volumes: [{name: d, persistentVolumeClaim: {claimName: data}}], ");
+    serve(true, "volumes: [{name: d, persistentVolumeClaim: {claimName: data}}], ");
     cluster_run(&c, 10000);
     set_silent(true);
     EXPECT_TARGET(_i ? NOBODY : home, true);
+    struct core *core = c.peers[other].core;
+    const struct store_object object = existing_object(core, "statefulsets.apps/default/w");
+    (void)core_why_pending(core, object.uid, 0, text, sizeof(text));
+    ck_assert_msg(string_has_prefix(text, "the data of claim"), "%s", text);
 }
 END_TEST
 
