@@ -333,3 +333,21 @@ case_a_project_revision_keeps_its_upload() {
     compose_run old image rm -n default "${reference%@*}"
     expect_match "the images" "${reference: -64:12}" "$(compose_run old image list -n default)"
 }
+
+_compose_as_ci() { machine_exec m1 env -C "$MACHINES_DIR/shared/store" KUBECONFIG=../ci.conf shoal "$@" -n store </dev/null; }
+case_a_project_with_a_loopback_port_takes_a_confined_editor() {
+    given_disposable_cluster
+    machine_exec m1 shoal create namespace store
+    compose_write store <<<'services: {db: {SERVER, ports: ["127.0.0.1:5439:80"]}}'
+    compose_run store up -n store
+    expect_match "the grants" 'host-port 5439' "$(machine_exec m1 shoal access create ci --role edit --namespace store 2>&1 >/dev/null)"
+    machine_exec m1 shoal kubeconfig --access ci >"$MACHINES_DIR/shared/ci.conf"
+    compose_write store <<<'services: {db: {SERVER, ports: ["127.0.0.1:5439:80"], environment: [VERSION=2]}}'
+    _compose_as_ci up
+    compose_write store <<<'services: {db: {SERVER, ports: ["127.0.0.1:22:80"]}}'
+    expect_fail 1 _compose_as_ci up
+    expect_match "another port" 'access grant store --host-port 22' "$output"
+    compose_write store <<<'services: {db: {SERVER, privileged: true}}'
+    expect_fail 1 _compose_as_ci up
+    expect_match "a privileged service" 'is confined' "$output"
+}

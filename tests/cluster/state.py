@@ -77,7 +77,8 @@ def object_facts(machine):
             for item in machine.get(f"{group}/{resource['name']}")["items"]:
                 metadata = item["metadata"]
                 name = "/".join(filter(None, [metadata.get("namespace"), metadata["name"]]))
-                metadata.get("annotations", {}).pop("shoal.dev/used-by", None)  # It stays as long as its namespace.
+                for lasting in "shoal.dev/used-by", "shoal.dev/host-ports":  # They stay as long as their namespace.
+                    metadata.get("annotations", {}).pop(lasting, None)
                 details = [item.get("spec")] if resource["kind"] == "Node" else []
                 details += [metadata.get("labels"), metadata.get("annotations")]
                 yield " ".join([resource["kind"], name, *(json.dumps(each, sort_keys=True) for each in details if each)])

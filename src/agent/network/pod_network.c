@@ -98,7 +98,7 @@ static struct podnet_pod pod_of(const struct agent *agent, const struct runtime_
     return (struct podnet_pod){.id = pod->id,
                                .tenant = share_tenant(bytes_of_string(namespace_name)),
                                .namespace_name = namespace_name,
-                               .is_confined = !port_watch_trusts(agent, namespace_name),
+                               .is_confined = !port_watch_approves_pods(agent, namespace_name),
                                .ports = ports,
                                .ports_count = pod->ports_count};
 }

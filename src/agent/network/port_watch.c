@@ -35,15 +35,26 @@ struct port_watch {
     struct podnet_ports_review review;
 };
 
-bool port_watch_trusts(const struct agent *agent, const char *namespace_name)
+/* Returns JSON true for a trusted namespace, false if only its host ports are approved, or NULL. */
+static const json_t *approval_of(const struct agent *agent, const char *namespace_name)
 {
     struct port_watch *watch = agent->network->ports;
     if (watch == NULL)
-        return false;
+        return NULL;
     pthread_mutex_lock(&watch->lock);
-    const bool is_trusted = json_object_get(watch->trusted, namespace_name) != NULL;
+    const json_t *approval = json_object_get(watch->trusted, namespace_name);
     pthread_mutex_unlock(&watch->lock);
-    return is_trusted;
+    return approval; /* Both values are static. */
+}
+
+bool port_watch_trusts(const struct agent *agent, const char *namespace_name)
+{
+    return approval_of(agent, namespace_name) == json_true();
+}
+
+bool port_watch_approves_pods(const struct agent *agent, const char *namespace_name)
+{
+    return approval_of(agent, namespace_name) != NULL;
 }
 
 void port_watch_changed(struct agent *agent, const char *key)
@@ -54,9 +65,11 @@ void port_watch_changed(struct agent *agent, const char *key)
     const char *name = key + strlen(NAMESPACES_PREFIX);
     const struct store_object *object = core_get(agent->core, key);
     const bool is_trusted = object != NULL && api_namespace_is_trusted(object->body);
+    const bool is_approved =
+        is_trusted || (object != NULL && api_namespace_has_approved_ports(object->body));
     pthread_mutex_lock(&watch->lock);
-    (void)(is_trusted ? json_object_set_new(watch->trusted, name, json_true())
-                      : json_object_del(watch->trusted, name));
+    (void)(is_approved ? json_object_set_new(watch->trusted, name, json_boolean(is_trusted))
+                       : json_object_del(watch->trusted, name));
     pthread_mutex_unlock(&watch->lock);
 }
 
@@ -78,7 +91,7 @@ enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error)
 {
     if (agent->network->ports == NULL || spec->fields.host_network ||
-        port_watch_trusts(agent, spec->namespace_name))
+        port_watch_approves_pods(agent, spec->namespace_name))
         return 0;
     KUBE_FOREACH (container, spec->fields.containers)
         KUBE_FOREACH (declared, container->ports) {

@@ -148,6 +148,8 @@ static void rbac_entry_read_binding(struct rbac_index *index, struct rbac_entry 
             rbac_entry_link(index, entry, RBAC_OUTSIDE, subject.name);
             rbac_entry_link(index, entry, RBAC_OUTSIDE, home);
         }
+        if (subject_is_all_accounts(subject) && !subject_is_named_by_tenant(subject, binding))
+            rbac_entry_link(index, entry, RBAC_OUTSIDE, subject.name);
     }
 }
 
@@ -279,6 +281,7 @@ void rbac_index_close(struct api *api)
     rbac_entries_clear(api->rbac, &api->rbac->computed);
     json_decref(api->rbac->stale);
     json_decref(api->root_workloads);
+    json_decref(api->referenced);
     json_decref(api->rights);
     api->rights = NULL;
     mem_free(api->rbac);
@@ -409,15 +412,43 @@ static enum rules_power rbac_bound_power(struct api *api, struct rbac_entry *bin
     return role != NULL ? role->role.power : RULES_READ;
 }
 
-const char *rbac_index_find_outside(struct api *api, const char *name)
+static bool rbac_is_grant(struct api *api, struct rbac_entry *binding)
+{
+    return binding->namespace_name[0] == '\0' && rbac_bound_power(api, binding) == RULES_GRANT;
+}
+
+static struct rbac_link *rbac_first_outside(struct api *api, const char *name)
 {
     rbac_index_refresh(api);
-    struct rbac_link *link =
-        rbac_link_seek(api->rbac, (struct rbac_subject){RBAC_OUTSIDE, name}, "", "");
-    while (link != NULL && link->binding->namespace_name[0] == '\0' &&
-           rbac_bound_power(api, link->binding) == RULES_GRANT)
+    return rbac_link_seek(api->rbac, (struct rbac_subject){RBAC_OUTSIDE, name}, "", "");
+}
+
+const char *rbac_index_find_outside(struct api *api, const char *name)
+{
+    struct rbac_link *link = rbac_first_outside(api, name);
+    while (link != NULL && rbac_is_grant(api, link->binding))
         link = rbac_link_next(api->rbac, link);
     return link != NULL ? link->binding->key : NULL;
+}
+
+const char *rbac_index_find_for_all_accounts(struct api *api, const char *namespace_name)
+{
+    struct rbac_link *link = rbac_first_outside(api, SUBJECT_ACCOUNTS);
+    while (link != NULL && (rbac_is_grant(api, link->binding) ||
+                            string_equal(link->binding->namespace_name, namespace_name)))
+        link = rbac_link_next(api->rbac, link);
+    return link != NULL ? link->binding->key : NULL;
+}
+
+void rbac_index_add_grants(struct api *api, const char *name, json_t *rules)
+{
+    struct role role;
+    for (struct rbac_link *link = rbac_first_outside(api, name); link != NULL;
+         link = rbac_link_next(api->rbac, link))
+        if (rbac_is_grant(api, link->binding) &&
+            roles_find_computed(api, link->binding->role_key, &role))
+            JSON_ARRAY_FOREACH (rule, role.rules)
+                json_array_append_new(rules, json_deep_copy(rule));
 }
 
 void rbac_index_each_writer(struct api *api, const char *namespace_name,

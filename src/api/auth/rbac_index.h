@@ -61,6 +61,10 @@ const struct rbac_role *rbac_index_cluster_role(struct api *api, const char *nam
  * NULL. `name` is that of the user, or of a namespace for any of its accounts. The bindings of
  * tenants do not count. The key is valid until an object changes. */
 const char *rbac_index_find_outside(struct api *api, const char *name);
+/* The same for a binding outside the namespace that names the group of all service accounts. */
+const char *rbac_index_find_for_all_accounts(struct api *api, const char *namespace_name);
+/* Appends the rules of the grants to a namespace's accounts, or to that group. */
+void rbac_index_add_grants(struct api *api, const char *name, json_t *rules);
 /* Visits the subjects to which a binding in the namespace, or in the cluster scope for "", gives
  * write access. */
 void rbac_index_each_writer(struct api *api, const char *namespace_name,

@@ -113,6 +113,19 @@ static bool rule_lists_only(const json_t *rule, enum rule_list list, const char 
     return true;
 }
 
+/* For a rule that only reads. The subresources of a Node show the pods of all namespaces. */
+static bool rule_reads_no_namespace(const json_t *rule)
+{
+    static const char *const core[] = {"", NULL};
+    static const char *const nodes[] = {"nodes", "nodes/status", NULL};
+    static const char *const issuer[] = {"/.well-known/openid-configuration",
+                                         "/.well-known/openid-configuration/", "/openid/v1/jwks",
+                                         "/openid/v1/jwks/", NULL};
+    return rule_lists_only(rule, RULE_GROUPS, core) &&
+           rule_lists_only(rule, RULE_RESOURCES, nodes) &&
+           rule_lists_only(rule, RULE_PATHS, issuer);
+}
+
 enum rules_power rules_power_of(const json_t *rules)
 {
     static const char *const grants[] = {MODEL_GRANT_VERB, NULL};
@@ -124,7 +137,7 @@ enum rules_power rules_power_of(const json_t *rules)
         if (!rule_lists_only(rule, RULE_VERBS, reads) &&
             !rule_lists_only(rule, RULE_RESOURCES, inert))
             return RULES_WRITE;
-        if (!rule_lists_only(rule, RULE_VERBS, grants))
+        if (!rule_lists_only(rule, RULE_VERBS, grants) && !rule_reads_no_namespace(rule))
             power = RULES_READ;
     }
     return power;

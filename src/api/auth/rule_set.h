@@ -15,7 +15,7 @@ struct rule_set *rule_set_new(const json_t *rules);
 void rule_set_free(struct rule_set *set); /* Accepts NULL. */
 
 enum rules_power {
-    RULES_GRANT, /* They only grant privileges to pods (model/admission/grants.h). */
+    RULES_GRANT, /* They only read Nodes or public keys, or are in model/admission/grants.h. */
     RULES_READ,  /* They change nothing that a pod runs or reads. */
     RULES_WRITE,
 };

@@ -27,6 +27,11 @@ bool subject_home(struct rbac_subject subject, char ret_name[static SUBJECT_HOME
            sscanf(subject.name + strlen(prefix), "%63[^:/]", ret_name) == 1;
 }
 
+bool subject_is_all_accounts(struct rbac_subject subject)
+{
+    return subject.kind == RBAC_GROUP && string_equal(subject.name, SUBJECT_ACCOUNTS);
+}
+
 /* Earlier releases did not mark a binding for the groups that it names. */
 bool subject_is_named_by_tenant(struct rbac_subject subject, const json_t *binding)
 {

@@ -16,6 +16,7 @@ struct rbac_subject subject_read(const json_t *subject, const char *namespace_na
 /* Gets the namespace of a service account, or of a group of them. Returns false for other subjects.
  */
 bool subject_home(struct rbac_subject subject, char ret_name[static SUBJECT_HOME_BYTES]);
+bool subject_is_all_accounts(struct rbac_subject subject);
 /* A tenant's binding does not change the trust in another namespace (docs/adr/0141). */
 bool subject_is_named_by_tenant(struct rbac_subject subject, const json_t *binding);
 

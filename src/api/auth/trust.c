@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/tenants.h"
-#include "api/token.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -17,12 +16,11 @@
 #include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/rbac.h"
+#include "src/api/auth/references.h"
 #include "src/api/auth/subjects.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/pods/pod_status.h"
-
-#define GRANT_OPTIONS_BYTES_MAX 512
 
 const char *const trust_usage_names[] = {"", "tokens", "administrators", "tenants"};
 
@@ -47,6 +45,12 @@ bool api_namespace_is_trusted(struct bytes body)
     return trust.has_label || trust.usage == USED_BY_ADMINISTRATORS;
 }
 
+bool api_namespace_has_approved_ports(struct bytes body)
+{
+    return trust_parse(body).usage == USED_BY_NOBODY &&
+           slice_annotation(body, MODEL_ANNOTATION_HOST_PORTS).size_bytes > 0;
+}
+
 /* A quarantine must not make the namespace forget its tenants. */
 struct trust trust_of(struct api *api, const char *namespace_name)
 {
@@ -61,42 +65,7 @@ struct trust_search {
     struct api *api;
     const char *namespace_name;
     struct buf *found;
-    uint64_t began_work_count;
 };
-
-/* ---- Grants */
-
-/* The resource has no namespace, so only a ClusterRoleBinding can grant it. An administrator pastes
- * the options, so a name that a shell would interpret is left out. */
-static bool namespace_has_grant(void *context, const struct model_grantable *kind, const char *name)
-{
-    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
-    const struct trust_search *search = context;
-    struct access_user any_account = {.role = ACCESS_NONE};
-    const struct access_attrs attrs = {.verb = MODEL_GRANT_VERB,
-                                       .group = MODEL_GRANT_GROUP,
-                                       .resource = kind->resource,
-                                       .subresource = "",
-                                       .namespace_name = "",
-                                       .name = name};
-    TEXT_FORMAT(any_account.name, TOKEN_ACCOUNT "%s:", search->namespace_name);
-    const bool has =
-        rbac_index_charge(search->api, 0) - search->began_work_count <= RBAC_WORK_MAX &&
-        rbac_permits(search->api, &any_account, &attrs);
-    if (!has && search->found != NULL &&
-        search->found->size_bytes + strlen(name) <= GRANT_OPTIONS_BYTES_MAX)
-        buf_printf(search->found, " --%s %s", kind->option,
-                   name[strspn(name, safe)] == '\0' ? name : "VALUE");
-    return has;
-}
-
-enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
-                               struct buf *reason, struct buf *options)
-{
-    rbac_index_refresh(api);
-    struct trust_search search = {api, namespace_name, options, rbac_index_charge(api, 0)};
-    return model_excess_of(body, &(struct model_grants){namespace_has_grant, &search}, reason);
-}
 
 /* ---- Privileges */
 
@@ -167,14 +136,14 @@ void trust_each_workload(struct api *api, const char *namespace_name, core_objec
     }
 }
 
-const char *trust_find_privilege(struct api *api, const char *namespace_name)
+const char *trust_find_own_privilege(struct api *api, const char *namespace_name)
 {
     const char *key = rbac_index_find_outside(api, namespace_name);
     if (key != NULL || !namespace_exists(api, namespace_name))
         return key;
     if (json_object_get(api->root_workloads, namespace_name) == NULL) {
         buf_auto_t found = BUF_INIT;
-        struct trust_search search = {api, namespace_name, &found, 0};
+        struct trust_search search = {api, namespace_name, &found};
         trust_each_workload(api, namespace_name, find_root_workload, &search);
         if (found.size_bytes == 0)
             STORE_PODS_FOREACH (assignment, core_store(api->host.core), namespace_name, NULL, false)
@@ -186,6 +155,14 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
     return key[0] != '\0' ? key : NULL;
 }
 
+const char *trust_find_privilege(struct api *api, const char *namespace_name)
+{
+    const char *key = references_find(api, namespace_name);
+    if (key == NULL)
+        key = rbac_index_find_for_all_accounts(api, namespace_name);
+    return key != NULL ? key : trust_find_own_privilege(api, namespace_name);
+}
+
 /* A tenant's write must not cause a search of its whole namespace. */
 void trust_on_change(struct api *api, struct bytes key)
 {
@@ -193,6 +170,7 @@ void trust_on_change(struct api *api, struct bytes key)
     struct model_key parsed;
     const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
+    references_on_change(api, key);
     if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
         json_object_clear(api->root_workloads);
     if (json_object_size(api->root_workloads) == 0 || !model_workload_key(key, &parsed))
@@ -204,7 +182,7 @@ void trust_on_change(struct api *api, struct bytes key)
     else if (known != NULL && (kind->pod_keys != NULL || kind->jobs != NULL) &&
              (json_string_length(known) > 0 ||
               ((object = core_get(api->host.core, model_key_format(&parsed, text))) != NULL &&
-               !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found, 0},
+               !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found},
                                    object))))
         json_object_del(api->root_workloads, parsed.namespace_name);
 }
@@ -286,7 +264,7 @@ static bool find_tenant_credential(const struct trust_search *search,
 
 bool trust_find_tenant(struct api *api, const char *namespace_name, struct buf *who)
 {
-    struct trust_search search = {api, namespace_name, who, 0};
+    struct trust_search search = {api, namespace_name, who};
     buf_clear(who);
     if (trust_of(api, namespace_name).usage == USED_BY_TENANTS) {
         buf_append_text(who, "now or in the past");

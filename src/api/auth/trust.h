@@ -40,6 +40,8 @@ bool trust_find_tenant(struct api *api, const char *namespace_name, struct buf *
 /* Returns the key of an object that gives the namespace privileges, or NULL. It is valid until an
  * object changes. */
 const char *trust_find_privilege(struct api *api, const char *namespace_name);
+/* The same, but only among its workloads and the bindings that name its accounts. */
+const char *trust_find_own_privilege(struct api *api, const char *namespace_name);
 /* Returns true if tenants must not write in the namespace. */
 bool trust_excludes_tenants(struct api *api, const char *namespace_name);
 /* Returns true if a RoleBinding of the namespace would make the subject a tenant. */
@@ -55,10 +57,6 @@ bool trust_is_local_write(struct api *api, const struct access_user *user,
 /* Returns true if the invariant forbids an action that the user's roles permit. */
 bool trust_forbids(struct api *api, const struct access_user *user,
                    const struct access_attrs *attrs);
-/* Compares the pods of a canonical object with the baseline level and the namespace's grants.
- * Appends the grants that are missing to `options`, which may be NULL. */
-enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
-                               struct buf *reason, struct buf *options);
 /* Returns true, and appends why, if a running pod has root access beyond the namespace's grants. If
  * its spec is no longer stored, it returns false and also appends that. */
 bool trust_pod_has_root(struct api *api, const char *namespace_name,
@@ -68,21 +66,48 @@ void trust_each_workload(struct api *api, const char *namespace_name, core_objec
                          void *context);
 void trust_on_change(struct api *api, struct bytes key);
 
+/* ---- trust_grants.c */
+/* Compares the pods of a canonical object with the baseline level and the namespace's grants.
+ * Appends the grants that are missing to `options`, which may be NULL. */
+enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
+                               struct buf *reason, struct buf *options);
+/* Returns true if host ports are the only excess, and adds those that are missing to a set. */
+bool trust_lacks_only_ports(struct api *api, const char *namespace_name, struct bytes body,
+                            json_t *ports);
+/* Records that set, and the ports that are granted already, in the parsed Namespace. */
+void trust_annotate_ports(struct api *api, const char *namespace_name, json_t *ports, json_t *json);
+/* Returns true, and appends the command, if grants would remove the object's excess. */
+bool trust_suggest_grant(struct api *api, const char *namespace_name, struct bytes body,
+                         struct buf *command);
+/* Shows a cluster administrator what a new writer gets. */
+void trust_warn_of_grants(struct api_request *request, const char *namespace_name);
+
+/* ---- trust_writers.c */
+/* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
+bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
+/* Returns true, and appends to the empty `who`, if someone would gain the object's privilege. */
+bool trust_find_earlier_writer(struct api *api, const char *namespace_name,
+                               const struct model_object *object, struct buf *who);
+
 /* ---- trust_changes.c. A failed check sends the error response. One that succeeds may leave a
  * usage in the request, which `trust_store` must record before the request has any effect. */
-bool trust_allows_pods(struct api_request *request, const struct model_object *object);
+
+/* `takes_port` finds a host port that no grant would give to a tenant. */
+bool trust_allows_pods(struct api_request *request, const struct model_object *object,
+                       bool (*takes_port)(struct api *api, struct bytes body, struct buf *reason));
+/* Checks the namespaces that the cluster would rely on (references.h). */
+bool trust_allows_references(struct api_request *request, const struct model_object *object,
+                             struct bytes before);
 /* Checks that `object` may make the namespace trusted, for the given reason. */
 bool trust_allows_privilege(struct api_request *request, const char *namespace_name,
                             const struct model_object *object, const char *reason);
 /* Checks that `who` may get write access to the namespace, or to all if that is "". */
 bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who);
-/* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
-bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
 /* A minority does not know whether the majority has confined a namespace, or admitted a tenant. */
 void trust_require_majority(struct api_request *request);
 void trust_note_usage(struct api_request *request, const char *namespace_name,
                       enum trust_usage usage);
-/* Returns true if the request has a usage to record. Otherwise warns of what it has recorded. */
+/* Returns true if the request has something to record. Otherwise warns of new trust. */
 bool trust_is_pending(struct api_request *request);
 /* Records the usage through the Namespace's coordinator, and then restarts the request. */
 void trust_store(struct api_request *request);

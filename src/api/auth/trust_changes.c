@@ -4,28 +4,26 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
-#include "model/object/authors.h"
 #include "model/object/backup_entry.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "shoal/quarantine.h"
-#include "src/api/auth/subjects.h"
+#include "src/api/auth/references.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/implicit.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/request/pending.h"
 #include "src/api/write/stages.h"
 
-/* A binding that is older than this is not part of the manifests that are being applied. */
-#define INSTALLATION_MS_MAX 600000
-#define SURVEY_WRITES_MAX   32
-#define SURVEY_PAUSE_MS     2000
+#define SURVEY_WRITES_MAX 32
+#define SURVEY_PAUSE_MS   2000
 
 /* ---- Recording the usage */
 
@@ -37,17 +35,22 @@ void trust_require_majority(struct api_request *request)
     request->write->core_request.commit = CORE_COMMIT_QUORUM;
 }
 
-void trust_note_usage(struct api_request *request, const char *namespace_name,
-                      enum trust_usage usage)
+static bool may_record(struct api_request *request, const char *namespace_name)
 {
     const char *dry_run = request_query(request, "dryRun");
     /* A dry run of these still returns a valid token. */
     const bool issues_token =
         request->url.resource == NULL || string_equal(request->url.subresource, "token");
-    if ((dry_run != NULL && dry_run[0] != '\0' && !issues_token) ||
-        trust_of(request->api, namespace_name).usage >= usage ||
-        !namespace_exists(request->api, namespace_name) ||
-        namespace_is_terminating(request->api, namespace_name))
+    return (dry_run == NULL || dry_run[0] == '\0' || issues_token) &&
+           namespace_exists(request->api, namespace_name) &&
+           !namespace_is_terminating(request->api, namespace_name);
+}
+
+void trust_note_usage(struct api_request *request, const char *namespace_name,
+                      enum trust_usage usage)
+{
+    if (trust_of(request->api, namespace_name).usage >= usage ||
+        !may_record(request, namespace_name))
         return;
     request->trust.usage = usage;
     TEXT_COPY(request->trust.namespace_name, namespace_name);
@@ -57,7 +60,8 @@ bool trust_is_pending(struct api_request *request)
 {
     const char *name = request->trust.namespace_name;
     buf_auto_t text = BUF_INIT;
-    if (name[0] != '\0' && trust_of(request->api, name).usage < request->trust.usage)
+    if (request->trust.host_ports != NULL ||
+        (name[0] != '\0' && trust_of(request->api, name).usage < request->trust.usage))
         return true;
     if (request->trust.usage == USED_BY_ADMINISTRATORS) {
         buf_printf(&text,
@@ -84,6 +88,7 @@ static void on_usage_stored(void *user, enum error_code code, const char *messag
 
 /* Calls `reply` at once if the Namespace is missing or quarantined. */
 static void submit_usage(struct api *api, const char *name, enum trust_usage usage,
+                         json_t *host_ports,
                          void (*reply)(void *user, enum error_code code, const char *message,
                                        struct bytes object),
                          void *user)
@@ -109,7 +114,11 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
                         model_uid_parse(field_text(implicit, "uid"), write.new_uid) &&
                         !model_uid_is_generated(write.new_uid);
     write.base_hlc = stored != NULL ? stored->version.hlc : 0;
-    model_annotate(json, MODEL_ANNOTATION_USED_BY, json_string(trust_usage_names[usage]));
+    const enum trust_usage recorded = trust_of(api, name).usage;
+    if (usage > recorded)
+        model_annotate(json, MODEL_ANNOTATION_USED_BY, json_string(trust_usage_names[usage]));
+    if (host_ports != NULL && recorded != USED_BY_TENANTS) /* One may have come since the check. */
+        trust_annotate_ports(api, name, host_ports, json);
     MEM_AUTO char *text = model_dump_generated(json, &write.body.size_bytes);
     write.body.data = (const uint8_t *)text;
     api->host.submit(api->host.context, &write, reply, user);
@@ -117,8 +126,10 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
 
 void trust_store(struct api_request *request)
 {
-    submit_usage(request->api, request->trust.namespace_name, request->trust.usage, on_usage_stored,
-                 request_await(request, true));
+    json_auto_t *host_ports = request->trust.host_ports;
+    request->trust.host_ports = NULL;
+    submit_usage(request->api, request->trust.namespace_name, request->trust.usage, host_ports,
+                 on_usage_stored, request_await(request, true));
 }
 
 static void note_scopes(const struct core *core, const char *prefix, json_t *names)
@@ -151,84 +162,10 @@ void trust_survey_tick(struct api *api)
         if (count < SURVEY_WRITES_MAX && trust_of(api, name).usage < USED_BY_ADMINISTRATORS &&
             namespace_exists(api, name) && !namespace_is_terminating(api, name) &&
             trust_find_tenant(api, name, &who)) {
-            submit_usage(api, name, USED_BY_TENANTS, pending_ignore_reply, NULL);
+            submit_usage(api, name, USED_BY_TENANTS, NULL, pending_ignore_reply, NULL);
             count++;
         }
     api->trust_survey_boot_ms = count > 0 ? api_now(api).boot_ms + SURVEY_PAUSE_MS : BOOT_MS_NEVER;
-}
-
-/* ---- Earlier service accounts */
-
-struct earlier_search {
-    struct api *api;
-    const char *namespace_name;
-    struct bytes body; /* Of the object that brings the privilege. */
-    json_t *named;     /* The set of subjects to which that object itself gives rights. */
-    struct buf *who;
-};
-
-/* An author is also the only trace of a tenant who left before the Namespace recorded them. */
-static bool find_author(void *context, const struct store_object *object)
-{
-    const struct earlier_search *search = context;
-    if (search->who->size_bytes == 0 &&
-        slice_annotation(object->body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
-        buf_printf(search->who, "those who wrote %s", object->key);
-    return true;
-}
-
-static bool role_writes(void *context, const struct rbac_role *role)
-{
-    return role->power == RULES_WRITE;
-}
-
-bool trust_writes_everywhere(struct api *api, struct rbac_subject subject)
-{
-    return rbac_index_any_role(api, (struct rbac_subjects){&subject, 1}, "", role_writes, NULL);
-}
-
-/* An account belongs to the same installation if Helm says so, or if it is new and idle. Helm does
- * not name the release in a hook. A binding that has authors proves nothing. */
-static void find_earlier_account(void *context, struct rbac_subject subject, const char *key)
-{
-    const struct earlier_search *search = context;
-    struct api *api = search->api;
-    const struct bytes release = slice_annotation(search->body, HELM_RELEASE);
-    char home[SUBJECT_HOME_BYTES];
-    const struct store_object *binding = NULL;
-    if (search->who->size_bytes > 0 || !subject_home(subject, home) ||
-        (binding = core_get(api->host.core, key)) == NULL || trust_writes_everywhere(api, subject))
-        return;
-    const bool has_tokens = trust_of(api, home).usage == USED_BY_TOKENS;
-    const bool is_of_chart =
-        slice_annotation(binding->body, HELM_HOOK).size_bytes > 0
-            ? release.size_bytes > 0 || slice_annotation(search->body, HELM_HOOK).size_bytes > 0
-            : release.size_bytes > 0 &&
-                  bytes_equal(release, slice_annotation(binding->body, HELM_RELEASE));
-    const bool is_new = binding->created_wall_ms + INSTALLATION_MS_MAX >= api_now(api).wall_ms;
-    const bool belongs =
-        is_of_chart ||
-        (!has_tokens && (json_object_get(search->named, subject.name) != NULL ||
-                         (is_new && trust_is_idle_account(api, search->namespace_name, subject))));
-    if (!belongs || slice_annotation(binding->body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
-        buf_printf(search->who, "%.400s, through %s", subject.name, key);
-}
-
-static bool find_earlier_writer(struct api *api, const char *namespace_name,
-                                const struct model_object *object, struct buf *who)
-{
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    json_auto_t *named = json_object();
-    json_auto_t *subjects = slice_parse(slice_member(body, "subjects"));
-    struct earlier_search search = {api, namespace_name, body, named, who};
-    buf_auto_t name = BUF_INIT;
-    JSON_ARRAY_FOREACH (subject, subjects)
-        json_object_set_new(named, subject_read(subject, object->key.namespace_name, &name).name,
-                            json_true());
-    trust_each_workload(api, namespace_name, find_author, &search);
-    if (trust_find_privilege(api, namespace_name) == NULL) /* Otherwise they are trusted already. */
-        rbac_index_each_writer(api, namespace_name, find_earlier_account, &search);
-    return who->size_bytes > 0;
 }
 
 /* ---- The checks */
@@ -248,7 +185,7 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
         return false;
     }
     if (!is_granted && (trust_find_tenant(api, namespace_name, &who) ||
-                        find_earlier_writer(api, namespace_name, object, &who))) {
+                        trust_find_earlier_writer(api, namespace_name, object, &who))) {
         respond_failure(
             request, 403, "Forbidden", NULL,
             "%s \"%s\" is forbidden: %s; namespace %s is confined, because it has other "
@@ -261,19 +198,55 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
     return true;
 }
 
-static bool grant_anything(void *context, const struct model_grantable *kind, const char *name)
+bool trust_allows_references(struct api_request *request, const struct model_object *object,
+                             struct bytes before)
 {
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    json_auto_t *had = references_of(request->api, kind, before);
+    json_auto_t *has = references_of(request->api, kind, model_object_body(object));
+    buf_auto_t who = BUF_INIT;
+    JSON_OBJECT_FOREACH (name, reason, has) {
+        if (json_object_get(had, name) == NULL)
+            trust_require_majority(request);
+        else if (!trust_find_tenant(request->api, name, &who))
+            continue; /* Operators renew the certificates in such objects. */
+        if (!trust_allows_privilege(request, name, object, json_text(reason)))
+            return false;
+    }
     return true;
 }
 
-bool trust_allows_pods(struct api_request *request, const struct model_object *object)
+/* Returns true if host ports are all that the object lacks, and a lone administrator asks. */
+static bool grant_host_ports(struct api_request *request, const struct model_object *object)
+{
+    struct api *api = request->api;
+    const char *name = object->key.namespace_name;
+    json_auto_t *ports = json_object();
+    buf_auto_t who = BUF_INIT;
+    if (!access_is_owner(&request->user) || trust_is_granted(api, name) ||
+        !trust_lacks_only_ports(api, name, model_object_body(object), ports) ||
+        trust_find_tenant(api, name, &who) || trust_find_earlier_writer(api, name, object, &who))
+        return false;
+    if (may_record(request, name)) {
+        if (request->trust.host_ports == NULL) /* Each step of a pipeline adds its own. */
+            request->trust.host_ports = json_object();
+        json_object_update(request->trust.host_ports, ports);
+        TEXT_COPY(request->trust.namespace_name, name);
+    }
+    return true;
+}
+
+bool trust_allows_pods(struct api_request *request, const struct model_object *object,
+                       bool (*takes_port)(struct api *api, struct bytes body, struct buf *reason))
 {
     const char *name = object->key.namespace_name;
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    buf_auto_t reason = BUF_INIT, options = BUF_INIT, ignored = BUF_INIT;
+    const struct bytes body = model_object_body(object);
+    buf_auto_t reason = BUF_INIT, command = BUF_INIT, ignored = BUF_INIT;
     const struct store_object *stored = NULL;
-    const enum model_excess excess = trust_excess(request->api, name, body, &reason, &options);
-    if (excess == MODEL_EXCESS_NONE)
+    const enum model_excess excess = trust_excess(request->api, name, body, &reason, NULL);
+    if (excess == MODEL_EXCESS_NONE ||
+        (excess == MODEL_EXCESS_BASELINE && !takes_port(request->api, body, &ignored) &&
+         grant_host_ports(request, object)))
         return true;
     /* A stored privilege keeps tenants out, unless the majority changes it, and that change wins.
      */
@@ -281,11 +254,37 @@ bool trust_allows_pods(struct api_request *request, const struct model_object *o
                              object->key.name)) == NULL ||
         trust_excess(request->api, name, stored->body, &ignored, NULL) < excess)
         trust_require_majority(request);
-    if (model_excess_of(body, &(struct model_grants){.allows = grant_anything}, &ignored) ==
-        MODEL_EXCESS_NONE)
-        buf_printf(&reason, " (`shoal access grant %s%s` allows only that)", name,
-                   buf_text(&options));
+    if (trust_suggest_grant(request->api, name, body, &command))
+        buf_printf(&reason, " (%s allows only that)", buf_text(&command));
     return trust_allows_privilege(request, name, object, buf_text(&reason));
+}
+
+/* Names the remedies from the narrowest to the widest. */
+static void reject_writer(struct api_request *request, const char *name, const char *who)
+{
+    struct api *api = request->api;
+    const char *key = trust_find_privilege(api, name);
+    const struct store_object *stored = key != NULL ? core_get(api->host.core, key) : NULL;
+    buf_auto_t text = BUF_INIT, command = BUF_INIT;
+    if (string_equal(name, REFERENCES_SYSTEM_NAMESPACE)) {
+        buf_append_text(&text, "(the cluster relies on it);");
+    } else {
+        buf_printf(&text, "(%s); to confine it, ", key != NULL ? key : "it has had privileges");
+        if (stored != NULL && trust_suggest_grant(api, name, stored->body, &command))
+            buf_printf(&text, "allow only that with %s", buf_text(&command));
+        else
+            buf_append_text(&text, key != NULL ? "remove that privilege" : "delete what they left");
+        if (trust_of(api, name).usage == USED_BY_ADMINISTRATORS)
+            buf_printf(&text,
+                       ", then run `shoal label namespace %s " TRUST_LABEL_KEY
+                       "=baseline --overwrite && shoal label namespace %s " TRUST_LABEL_KEY "-`",
+                       name, name);
+        buf_append_text(&text, "; otherwise");
+    }
+    respond_failure(request, 403, "Forbidden", NULL,
+                    "write access for %.200s is forbidden: namespace %s is trusted with the nodes "
+                    "%s " TRUST_REMEDY,
+                    who, name, buf_text(&text), name);
 }
 
 bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who)
@@ -297,14 +296,7 @@ bool trust_allows_writer(struct api_request *request, const char *namespace_name
                    "trusted with root access to the nodes; see `shoal access list`",
                    who);
     } else if (trust_excludes_tenants(request->api, namespace_name)) {
-        const char *key = trust_find_privilege(request->api, namespace_name);
-        respond_failure(
-            request, 403, "Forbidden", NULL,
-            "write access for %.200s is forbidden: namespace %s is trusted with the "
-            "nodes (%s); " TRUST_REMEDY,
-            who, namespace_name,
-            key != NULL ? key : "adding the label " TRUST_LABEL_KEY "=baseline anew ends that",
-            namespace_name);
+        reject_writer(request, namespace_name, who);
         return false;
     } else {
         if (trust_of(request->api, namespace_name).has_label)
@@ -312,6 +304,8 @@ bool trust_allows_writer(struct api_request *request, const char *namespace_name
                 &text,
                 "namespace %s is trusted with the nodes, so %.200s can get root access to them",
                 namespace_name, who);
+        else
+            trust_warn_of_grants(request, namespace_name);
         trust_note_usage(request, namespace_name, USED_BY_TENANTS);
     }
     if (text.size_bytes > 0)

@@ -48,6 +48,7 @@ void request_clear(struct api_request *request)
     buf_fini(&request->as_group);
     buf_fini(&request->user_agent);
     buf_fini(&request->confirm);
+    json_decref(request->trust.host_ports);
     buf_fini(&request->body);
     json_decref(request->duplicates);
 

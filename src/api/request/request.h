@@ -136,7 +136,8 @@ struct api_request {
     struct {
         char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
         unsigned usage;
-    } trust; /* What a Namespace must record first; see auth/trust.h. */
+        json_t *host_ports; /* The set of those to grant, or NULL. */
+    } trust;                /* What a Namespace must record first; see auth/trust.h. */
     enum http1_method method;
     char *target; /* The path and query as the client sent them; NULL without a connection. */
     char *path;   /* `parts` joined by slashes. */

@@ -19,10 +19,12 @@ static json_t *subjects_foreign(const json_t *binding, const char *namespace_nam
     json_t *accounts = json_object();
     buf_auto_t name = BUF_INIT;
     char home[SUBJECT_HOME_BYTES];
-    JSON_ARRAY_FOREACH (subject, json_object_get(binding, "subjects"))
-        if (subject_home(subject_read(subject, namespace_name, &name), home) &&
-            !string_equal(home, namespace_name))
+    JSON_ARRAY_FOREACH (item, json_object_get(binding, "subjects")) {
+        const struct rbac_subject subject = subject_read(item, namespace_name, &name);
+        if (subject_is_all_accounts(subject) ||
+            (subject_home(subject, home) && !string_equal(home, namespace_name)))
             json_object_set_new_nocheck(accounts, buf_text(&name), json_true());
+    }
     return accounts;
 }
 
@@ -67,6 +69,31 @@ static bool account_is_new_writer(struct api *api, struct rbac_subject subject,
             trust_excludes_tenants(api, scope) && !trust_writes_everywhere(api, subject));
 }
 
+/* Checks the groups that include the service accounts of every namespace. */
+static bool wide_group_admits(struct api_request *request, const struct model_object *object,
+                              struct rbac_subject subject, const json_t *binding)
+{
+    if (subject.kind != RBAC_GROUP || subject_is_named_by_tenant(subject, binding))
+        return true;
+    if (string_equal(subject.name, SUBJECT_EVERYONE))
+        respond_warning(request, "all users and the pods of all namespaces gain these permissions");
+    if (!subject_is_all_accounts(subject))
+        return true;
+    trust_require_majority(request);
+    CORE_OBJECTS_FOREACH (stored, request->api->host.core, "namespaces/") {
+        const char *name = strrchr(stored->key, '/') + 1;
+        if (trust_parse(stored->body).usage == USED_BY_TENANTS &&
+            !string_equal(name, object->key.namespace_name) &&
+            !trust_allows_privilege(request, name, object,
+                                    "it gives permissions to the service accounts of all "
+                                    "namespaces (name single accounts instead)"))
+            return false;
+    }
+    respond_warning(request, "the pods of all namespaces gain these permissions, so confined "
+                             "namespaces can have no tenants; name single accounts instead");
+    return true;
+}
+
 bool subjects_admit(struct api_request *request, const struct model_object *object,
                     const json_t *binding, enum rules_power power)
 {
@@ -79,6 +106,8 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
         const struct rbac_subject subject = subject_read(item, scope, &name);
         const bool is_foreign = subject_home(subject, home) && !string_equal(home, scope);
         const bool needs_trust = is_foreign && !subject_is_named_by_tenant(subject, binding);
+        if (!wide_group_admits(request, object, subject, binding))
+            return false;
         if (needs_trust && !trust_allows_privilege(
                                request, home, object,
                                "it gives service accounts permissions outside their namespace"))
@@ -95,6 +124,8 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
     }
     if (warning.size_bytes > 0)
         respond_warning(request, buf_text(&warning));
+    if (power == RULES_WRITE && writer.size_bytes == 0 && scope[0] != '\0')
+        trust_warn_of_grants(request, scope); /* A CI job may use an account's token. */
     return power != RULES_WRITE || writer.size_bytes == 0 ||
            trust_allows_writer(request, scope, buf_text(&writer));
 }

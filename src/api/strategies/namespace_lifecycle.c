@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/namespace.h"
 #include "src/api/auth/issuer.h"
@@ -13,6 +14,7 @@
 #include "src/api/lookup/lookup.h"
 #include "src/api/resource/resource.h"
 #include "src/api/strategies/strategies.h"
+#include "src/api/write/stages.h"
 
 static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
@@ -93,6 +95,30 @@ static bool may_change_trust(struct api_request *request, const struct model_obj
     return is_allowed;
 }
 
+/* The manifest of a Namespace does not know its host ports, so only a patch can remove them. */
+static bool keep_host_ports(struct api_request *request, struct model_object *object,
+                            const struct store_object *stored)
+{
+    const struct bytes body = model_object_body(object);
+    const struct bytes is = slice_annotation(body, MODEL_ANNOTATION_HOST_PORTS);
+    const struct bytes was = stored != NULL
+                                 ? slice_annotation(stored->body, MODEL_ANNOTATION_HOST_PORTS)
+                                 : (struct bytes){.data = NULL};
+    const bool is_manifest = request->method != HTTP1_PATCH || request->write->config != NULL;
+    if (is.size_bytes == 0 && was.size_bytes > 0 && is_manifest) {
+        json_auto_t *json = model_body_parse(body);
+        model_annotate(json, MODEL_ANNOTATION_HOST_PORTS, slice_parse(was));
+        return grant_reload(request, json, object);
+    }
+    if (is.size_bytes == 0 || slice_equal(is, was) || access_is_owner(&request->user))
+        return true;
+    respond_failure(
+        request, 403, "Forbidden", NULL,
+        "namespaces \"%s\" is forbidden: only a cluster administrator can grant host ports",
+        object->key.name);
+    return false;
+}
+
 bool namespace_keep_trust(struct api_request *request, const struct resource_path *path,
                           struct model_object *object)
 {
@@ -122,10 +148,10 @@ bool namespace_keep_trust(struct api_request *request, const struct resource_pat
         respond_warning(request, buf_text(&text));
     }
     if (usage == is.usage)
-        return true;
+        return keep_host_ports(request, object, stored);
     json_auto_t *json = model_body_parse(body);
     model_annotate(json, MODEL_ANNOTATION_USED_BY, json_string(trust_usage_names[usage]));
-    return grant_reload(request, json, object);
+    return grant_reload(request, json, object) && keep_host_ports(request, object, stored);
 }
 
 /* ---- Admission */

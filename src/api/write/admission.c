@@ -3,6 +3,7 @@
  * rejects the Deployment itself, so that the user sees the error. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
@@ -230,6 +231,11 @@ static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
     return allowed;
 }
 
+static bool takes_foreign_port(struct api *api, struct bytes body, struct buf *reason)
+{
+    return exposure_is_gained(api, bytes_of_string("{}"), body, reason);
+}
+
 bool admission_allows_privileges(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = model_object_body(object);
@@ -242,7 +248,7 @@ bool admission_allows_privileges(struct api_request *request, const struct model
     else
         respond_issues(request, 403, "Forbidden", &issues);
     model_issues_fini(&issues);
-    return allowed && trust_allows_pods(request, object);
+    return allowed && trust_allows_pods(request, object, takes_foreign_port);
 }
 
 bool admission_allows_usage(struct api_request *request, const char *key,
@@ -298,6 +304,8 @@ bool admission_allows(struct api_request *request, const char *key,
     if (strategy_of(info)->admit != NULL && !strategy_of(info)->admit(request, object))
         return false;
     const struct bytes before = object_body(api, key);
+    if (!trust_allows_references(request, object, before))
+        return false;
     if (info->pod_keys != NULL && before.size_bytes == 0)
         warn_of_name(request, info, object->key.name);
     bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after) ||

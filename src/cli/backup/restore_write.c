@@ -119,20 +119,33 @@ static int write_once(const struct restore *restore, const struct backup_object 
     return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
 }
 
+/* Returns true if that changes `current`. */
+static bool copy_saved_annotation(const struct backup_object *object, const char *name,
+                                  json_t *current)
+{
+    json_t *saved = json_object_get(field_at(object->json, "metadata.annotations"), name);
+    if (saved == NULL ||
+        json_equal(saved, json_object_get(field_at(current, "metadata.annotations"), name)))
+        return false;
+    model_annotate(current, name, json_incref(saved));
+    return true;
+}
+
 int restore_write_usage(const struct restore *restore, const struct backup_object *object,
                         json_t **current, struct error *error)
 {
-    json_t *saved =
-        json_object_get(field_at(object->json, "metadata.annotations"), MODEL_ANNOTATION_USED_BY);
     buf_auto_t path = BUF_INIT;
     if (!model_kind_info(object->key.kind)->defines_namespace || *current == NULL ||
-        saved == NULL || (restore->overwrite && !object->is_implied) ||
-        json_equal(saved, json_object_get(field_at(*current, "metadata.annotations"),
-                                          MODEL_ANNOTATION_USED_BY)))
+        (restore->overwrite && !object->is_implied))
+        return 0;
+    /* Like the other grants, host ports are restored only if they are missing. */
+    const bool adds_ports = json_object_get(field_at(*current, "metadata.annotations"),
+                                            MODEL_ANNOTATION_HOST_PORTS) == NULL &&
+                            copy_saved_annotation(object, MODEL_ANNOTATION_HOST_PORTS, *current);
+    if (!copy_saved_annotation(object, MODEL_ANNOTATION_USED_BY, *current) && !adds_ports)
         return 0;
     json_t *json = *current;
     *current = NULL;
-    model_annotate(json, MODEL_ANNOTATION_USED_BY, json_incref(saved));
     resource_path(&model_kind_namespace, NULL, object->key.name, &path);
     buf_printf(&path, "?fieldManager=shoal%s", restore->dry_run ? "&dryRun=All" : "");
     return client_call_json(restore->client, "PUT", buf_text(&path), json, current, error);

@@ -406,6 +406,7 @@ const struct model_own_name model_own_names[] = {
      FLAG},
     {PREFIX "used-by", NULL, "Whether a namespace has had tenants, or is trusted with the nodes.",
      TEXT},
+    {PREFIX "host-ports", NULL, "The host ports that a namespace was granted on first use.", TEXT},
     {PREFIX "written-by", NULL, "The users who have written a workload, Pod or binding.", TEXT},
     {PREFIX "pending-owners", NULL, "The owners of a restored object that do not exist yet.", TEXT},
     {PREFIX "delete-when-scaled", NULL, "Marks a PVC that a StatefulSet's scale-down may delete.",

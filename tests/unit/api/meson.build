@@ -17,7 +17,7 @@ foreach name : ['calls', 'coordination', 'computed_status', 'credentials', 'esca
       link_args: name in ['escalation', 'pod_admission'] ? ['-Wl,--wrap=hash64'] : [],
       c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
-foreach name : ['creators', 'failures', 'history', 'trust']
+foreach name : ['creators', 'failures', 'history', 'references', 'trust']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach

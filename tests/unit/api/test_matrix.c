@@ -725,13 +725,13 @@ START_TEST(no_role_includes_an_aggregated_resource)
     struct response response;
     begin(_i);
     rig.https.serve = serve_extension;
-    create("/api/v1/namespaces/other/services",
+    create("/api/v1/namespaces/kube-system/services",
            "{\"metadata\":{\"name\":\"x\"},"
            "\"spec\":{\"type\":\"ExternalName\",\"externalName\":\"x.example\"}}");
     create("/apis/apiregistration.k8s.io/v1/apiservices",
            "{\"metadata\":{\"name\":\"v1.example.com\"},\"spec\":{\"group\":\"example.com\","
            "\"version\":\"v1\",\"groupPriorityMinimum\":1,\"versionPriority\":1,"
-           "\"service\":{\"namespace\":\"other\",\"name\":\"x\"}}}");
+           "\"service\":{\"namespace\":\"kube-system\",\"name\":\"x\"}}}");
     rig_turn(&rig, 20);
     EXPECT(&rig, "GET", "/apis/example.com/v1", NULL, 200, &response);
     response_free(&response);

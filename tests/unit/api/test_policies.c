@@ -165,6 +165,10 @@ START_TEST(choosing_parameters_requires_reading_them)
     post(RBAC "/clusterrolebindings", 201,
          "{metadata: {name: r}, roleRef: {kind: ClusterRole, name: r}, subjects: [{kind: User, "
          "name: ann}]}");
+    /* Only an administrator can make the namespace of the parameters trusted. */
+    post(BINDINGS, 201,
+         "{metadata: {name: first}, spec: {policyName: p, validationActions: [Deny], paramRef: "
+         "{namespace: default, parameterNotFoundAction: Deny, name: a}}}");
     become_ann("view");
     post(POLICIES, 422, "{metadata: {name: q}, spec: {" MATCH("pods") SECRET_PARAMS NEVER "}}");
     expect_text(response.text, "FieldValueForbidden");

@@ -113,6 +113,23 @@ static void patch(const char *token, const char *url, const char *body, int stat
 
 /* ---- Privileges and tenants, in either order */
 
+#define ADMISSION    "/apis/admissionregistration.k8s.io/v1"
+#define MUTATORS     ADMISSION "/mutatingwebhookconfigurations"
+#define VALIDATORS   ADMISSION "/validatingwebhookconfigurations"
+#define DEFINITIONS  "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+#define SERVER(home) "'service':{'namespace':'" home "','name':'s'}"
+#define HOOK(name, server)                                                                         \
+    "{'name':'" name                                                                               \
+    ".a.io','admissionReviewVersions':['v1'],'sideEffects':'None','clientConfig':{" server "}}"
+#define HOOKS(server)                                                                              \
+    "{'metadata':{'name':'h'},'webhooks':[" HOOK("a", "'url':'https://a.io'") "," HOOK(            \
+        "b", server) "]}"
+#define CONVERTED(server)                                                                          \
+    "{'metadata':{'name':'as.a.io'},'spec':{'group':'a.io','scope':'Namespaced','names':{'kind':'" \
+    "A','plural':'as'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'"          \
+    "openAPIV3Schema':{'type':'object'}}}],'conversion':{'strategy':'Webhook','webhook':{'"        \
+    "conversionReviewVersions':['v1'],'clientConfig':{" server "}}}}}"
+
 static const struct {
     const char *url, *body;
 } privileges[] = {
@@ -123,7 +140,20 @@ static const struct {
     {EVERYWHERE, BINDING("view", ROBOT)},
     {EVERYWHERE, BINDING("view", GROUP)},
     {RBAC "/namespaces/kube-system/rolebindings", BINDING("later", ROBOT)},
-    {DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("main", HOST_PORT(22)))}, /* No root access. */
+    {MUTATORS, HOOKS(SERVER("default"))},
+    {MUTATORS, HOOKS("'url':'https://s.default.svc:8443/a'")},
+    {VALIDATORS, HOOKS(SERVER("default"))},
+    {VALIDATORS, HOOKS("'url':'https://s.Default.svc.cluster.local'")},
+    {DEFINITIONS, CONVERTED(SERVER("default"))},
+    {DEFINITIONS, CONVERTED("'url':'https://s.default.svc'")},
+    {"/apis/apiregistration.k8s.io/v1/apiservices",
+     "{'metadata':{'name':'v1.a.io'},'spec':{'group':'a.io','version':'v1',"
+     "'groupPriorityMinimum':1,'versionPriority':1," SERVER("default") "}}"},
+    {ADMISSION "/validatingadmissionpolicybindings",
+     "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Deny'],"
+     "'paramRef':{'name':'a','namespace':'default','parameterNotFoundAction':'Deny'}}}"},
+    /* The port of the Ingresses. It gives no root access. */
+    {DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("main", HOST_PORT(8000)))},
 };
 
 START_TEST(privileges_keep_tenants_out)
@@ -519,6 +549,159 @@ START_TEST(aggregation_is_checked_like_a_wider_role)
 }
 END_TEST
 
+START_TEST(a_reference_counts_before_its_namespace_exists)
+{
+    post(owner, MUTATORS, HOOKS(SERVER("shop")), 201);
+    post(owner, ACCESS, CLERK, 403);
+    post(owner, NAMESPACES, "{'metadata':{'name':'shop'}}", 201);
+    post(owner, ACCESS, CLERK, 403);
+    patch(owner, MUTATORS "/h", HOOKS(SERVER("default")), 200);
+    post(owner, ACCESS, CLERK, 200);
+    patch(owner, MUTATORS "/h", HOOKS(SERVER("shop")), 403);
+}
+END_TEST
+
+START_TEST(a_cluster_ip_names_its_namespace)
+{
+    char body[600];
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, DEFAULT "/services", "{'metadata':{'name':'s'},'spec':{'ports':[{'port':443}]}}",
+         201);
+    TEXT_FORMAT(body, HOOKS("'url':'https://%s/a'"), at(&response, "spec.clusterIP"));
+    post(owner, MUTATORS, body, 403);
+}
+END_TEST
+
+START_TEST(kube_system_takes_no_tenant_without_the_label)
+{
+    post(owner, ACCESS, "{'name':'a','role':'edit','namespace':'kube-system'}", 403);
+    post(owner, RBAC "/namespaces/kube-system/rolebindings", BINDING("edit", USER), 403);
+    patch(owner, NAMESPACES "/kube-system", LEVEL("'privileged'"), 200);
+    post(owner, RBAC "/namespaces/kube-system/rolebindings", BINDING("edit", USER), 201);
+}
+END_TEST
+
+START_TEST(a_binding_to_all_accounts_excludes_tenants)
+{
+#define ALL_ACCOUNTS BINDING("view", "{'kind':'Group','name':'system:serviceaccounts'}")
+    const char *bindings = _i == 0 ? EVERYWHERE : RBAC "/namespaces/kube-system/rolebindings";
+    char url[200];
+    TEXT_FORMAT(url, "%s/view", bindings);
+    post(owner, bindings, ALL_ACCOUNTS, 201);
+    post(owner, ACCESS, TENANT, 403);
+    call(owner, "", "DELETE", url, "", 200);
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, bindings, ALL_ACCOUNTS, 403);
+    post(tenant, BINDINGS, ALL_ACCOUNTS, 201); /* That must not lock out a neighbor. */
+    post(owner, ACCESS, CLERK, 200);
+}
+END_TEST
+
+START_TEST(a_lone_administrator_gets_host_ports_as_grants)
+{
+#define PUBLISHES(port)                                                                            \
+    "{'metadata':{'generateName':'p'},'spec':{" CONTAINER("main", HOST_PORT(port)) "}}"
+#define PORTS(value) "{'metadata':{'annotations':{'shoal.dev/host-ports':" value "}}}"
+    obtain(owner, ACCESS, "{'name':'editor','role':'edit'}", editor);
+    post(editor, PODS, PUBLISHES(543), 403);
+    post(owner, PODS "?dryRun=All", PUBLISHES(543), 201);
+    post(owner, PODS, PUBLISHES(5432), 201);
+    post(owner, "/apis/shoal.dev/v1/namespaces/default/pipelines",
+         "{'metadata':{'name':'web'}," STEPS(CONTAINER("main", HOST_PORT(22))) "}", 201);
+    post(owner, _i == 0 ? BINDINGS : ACCESS, _i == 0 ? BINDING("edit", USER) : TENANT,
+         _i == 0 ? 201 : 200);
+    WARNS("grants: host-port 5432, host-port 22\"");
+    obtain(owner, ACCESS, "{'name':'ci','role':'edit','namespace':'default'}", tenant);
+    call(owner, APPLY, "PATCH", DEFAULT "?fieldManager=shoal",
+         "{'apiVersion':'v1','kind':'Namespace','metadata':{'name':'default'}}", 200);
+    call(owner, "", "PUT", DEFAULT, "{}", 200);
+    post(tenant, PODS, PUBLISHES(5432), 201);
+    post(tenant, PODS, PUBLISHES(543), 403);
+    post(tenant, PODS, ROOT, 403);
+    post(owner, PODS, PUBLISHES(543), 403);
+    SAYS("`shoal access grant default --host-port 543`");
+    patch(owner, DEFAULT, PORTS("null"), 200);
+    post(tenant, PODS, PUBLISHES(5432), 403);
+}
+END_TEST
+
+#define READER(rule)          "{'metadata':{'name':'r'},'rules':[{" rule "}]}"
+#define MAY(verbs, resources) "'apiGroups':[''],'verbs':[" verbs "],'resources':[" resources "]"
+
+START_TEST(only_an_administrator_grants_host_ports)
+{
+    obtain(owner, ACCESS, "{'name':'tenant','role':'none'}", editor);
+    post(owner, RBAC "/clusterroles", READER(MAY("'*'", "'namespaces','namespaces/status'")), 201);
+    post(owner, EVERYWHERE, BINDING("r", USER), 201);
+    post(owner, PODS, PUBLISHES(5432), 201);
+    patch(editor, DEFAULT, "{'metadata':{'labels':{'a':'b'}}}", 200);
+    patch(editor, DEFAULT, PORTS("'22'"), 403);
+    patch(editor, DEFAULT "/status", PORTS("'22'"), 403);
+}
+END_TEST
+
+START_TEST(reading_nodes_is_a_grant_and_nothing_wider_is)
+{
+    static const char *const wider[] = {
+        READER(MAY("'get'", "'nodes','pods'")),
+        READER(MAY("'get'", "'nodes/proxy'")),
+        READER(MAY("'get'", "'nodes/metrics'")),
+        READER(MAY("'get','patch'", "'nodes'")),
+        READER(MAY("'*'", "'nodes'")),
+        READER("'verbs':['get'],'nonResourceURLs':['/metrics']"),
+        READER("'verbs':['get'],'apiGroups':['*'],'resources':['nodes']"),
+    };
+    post(owner, RBAC "/clusterroles", READER(MAY("'get','list','watch'", "'nodes'")), 201);
+    post(owner, EVERYWHERE, BINDING("r", ROBOT), 201);
+    obtain(owner, ACCESS, TENANT, tenant);
+    WARNS("grants: reading nodes");
+    post(tenant, PODS, POD("'serviceAccountName':'robot',"), 201);
+    post(tenant, PODS, ROOT, 403);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    call(robot, "", "GET", "/api/v1/nodes", "", 200);
+    call(robot, "", "GET", "/metrics", "", 403);
+    for (size_t i = 0; i < ARRAY_LENGTH(wider); i++)
+        patch(owner, RBAC "/clusterroles/r", wider[i], 403);
+}
+END_TEST
+
+START_TEST(the_first_remedy_keeps_the_namespace_confined)
+{
+    post(owner, DEPLOYMENTS, LOGGER, 201);
+    post(owner, ACCESS, TENANT, 403);
+    ck_assert(
+        string_has_prefix(strchr(response.text, '`'), "`shoal access grant default --host-path"));
+    grant(EVERYWHERE, GROUP);
+    patch(owner, DEFAULT, LEVEL("'baseline'"), 200);
+    patch(owner, DEFAULT, LEVEL("null"), 200);
+    obtain(owner, ACCESS, TENANT, tenant);
+    WARNS("host-path /var/log, host-port 81, capability NET_ADMIN");
+    patch(tenant, WEB, PATCH("'hostname':'a'"), 200);
+    post(tenant, PODS, ROOT, 403);
+}
+END_TEST
+
+/* Unless someone holds a token of its account. */
+START_TEST(an_earlier_chart_does_not_block_a_later_one)
+{
+    post(owner, RBAC "/namespaces/default/roles", READER(MAY("'*'", "'pods'")), 201);
+    post(owner, BINDINGS,
+         _i % 2 == 0
+             ? OF_CHART ",'roleRef':{'kind':'ClusterRole','name':'edit'},'subjects':[" ROBOT "]}"
+             : "{'metadata':{'name':'r'},'roleRef':{'kind':'Role','name':'r'},'subjects':[" ROBOT
+               "]}",
+         201);
+    post(owner, PODS,
+         "{'metadata':{'name':'p','annotations':{'shoal.dev/"
+         "written-by':'system:serviceaccount:default:robot'}},'spec':{'serviceAccountName':'robot'"
+         "," CONTAINER("main", "") "}}",
+         201);
+    if (_i >= 2)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(owner, PODS, ROOT, _i < 2 ? 201 : 403);
+}
+END_TEST
+
 static enum api_port_owner keep_even_ports(void *context, const char *namespace_name,
                                            enum model_protocol protocol, uint16_t port)
 {
@@ -699,6 +882,15 @@ int main(void)
     tcase_add_test(tcase, a_service_returns_to_a_port_for_which_an_ingress_waits);
     tcase_add_loop_test(tcase, the_loser_of_a_race_does_not_keep_the_owner_from_its_port, 0, 2);
     tcase_add_test(tcase, a_former_owner_takes_no_port_from_its_successor);
+    tcase_add_test(tcase, a_reference_counts_before_its_namespace_exists);
+    tcase_add_test(tcase, a_cluster_ip_names_its_namespace);
+    tcase_add_test(tcase, kube_system_takes_no_tenant_without_the_label);
+    tcase_add_loop_test(tcase, a_binding_to_all_accounts_excludes_tenants, 0, 2);
+    tcase_add_loop_test(tcase, a_lone_administrator_gets_host_ports_as_grants, 0, 2);
+    tcase_add_test(tcase, only_an_administrator_grants_host_ports);
+    tcase_add_test(tcase, reading_nodes_is_a_grant_and_nothing_wider_is);
+    tcase_add_test(tcase, the_first_remedy_keeps_the_namespace_confined);
+    tcase_add_loop_test(tcase, an_earlier_chart_does_not_block_a_later_one, 0, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

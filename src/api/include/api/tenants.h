@@ -10,5 +10,7 @@ bool api_excludes_tenants(struct api *api, const char *namespace_name, const cha
                           struct bytes body);
 /* Returns true if a canonical Namespace says that it is trusted with the nodes. */
 bool api_namespace_is_trusted(struct bytes body);
+/* Returns true if it has host ports from an administrator, and has had no tenant and no token. */
+bool api_namespace_has_approved_ports(struct bytes body);
 
 #endif

@@ -12,6 +12,8 @@
 #define MODEL_GRANT_VERB  "use"
 /* On a Namespace: whether privileges or tenants came first. */
 #define MODEL_ANNOTATION_USED_BY "shoal.dev/used-by"
+/* On a Namespace: the host ports that it was granted on first use, separated by commas. */
+#define MODEL_ANNOTATION_HOST_PORTS "shoal.dev/host-ports"
 
 enum { MODEL_GRANT_HOST_PATH, MODEL_GRANT_CAPABILITY, MODEL_GRANT_HOST_PORT, MODEL_GRANTS_COUNT };
 extern const struct model_grantable {

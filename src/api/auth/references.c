@@ -1,0 +1,255 @@
+#include "src/api/auth/references.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/text.h"
+#include "model/encoding/json_slice.h"
+#include "service/service.h"
+#include "src/api/api_internal.h"
+
+static void find_named(struct api *api, struct bytes value, struct buf *found)
+{
+    char name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    if (slice_text(slice_member(value, "namespace"), name, sizeof(name)))
+        buf_append_text(found, name);
+}
+
+/* Recognizes a Service by its cluster IP, or as NAME.NAMESPACE.svc with any domain. */
+static void find_in_url(struct api *api, struct bytes value, struct buf *found)
+{
+    json_auto_t *url = slice_parse(value);
+    char host[256], name[MODEL_NAMESPACE_CHARS_MAX + 1], zone[5];
+    struct in_addr ip;
+    if (sscanf(json_text(url), "%*[a-z]://%255[^:/]", host) != 1)
+        return;
+    for (char *c = host; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    const struct service *service =
+        inet_pton(AF_INET, host, &ip) == 1
+            ? services_at(core_services(api->host.core), ntohl(ip.s_addr))
+            : NULL;
+    if (service != NULL)
+        buf_append_text(found, service->namespace_name);
+    else if (sscanf(host, "%*[^.].%63[^.].%4[^.]", name, zone) == 2 && string_equal(zone, "svc"))
+        buf_append_text(found, name);
+}
+
+#define WHY_WEBHOOK       "its webhook receives the objects of other namespaces"
+#define WHY_ISSUER        "its server handles the certificates of other namespaces"
+#define WHY_DRIVER_SECRET "the namespace holds a volume's credentials for its driver"
+#define WHY_SELECTS       "tenants cannot label namespaces"
+#define WHY_UNFOLLOWED    "Shoal takes no instructions from the target"
+#define WHY_AS_POD        "its template is checked like a Pod"
+#define WHY_LOCAL         "it applies to its own namespace"
+#define WHY_RESERVED      "tenants cannot write it"
+
+const struct reference references[] = {
+    /* The cluster acts on the word of the namespace. */
+    {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.service", REFERENCE_TRUST,
+     WHY_WEBHOOK, find_named},
+    {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.url", REFERENCE_TRUST,
+     WHY_WEBHOOK, find_in_url},
+    {&model_kind_validatingwebhookconfiguration, "webhooks.clientConfig.service", REFERENCE_TRUST,
+     WHY_WEBHOOK, find_named},
+    {&model_kind_validatingwebhookconfiguration, "webhooks.clientConfig.url", REFERENCE_TRUST,
+     WHY_WEBHOOK, find_in_url},
+    {&model_kind_customresourcedefinition, "spec.conversion.webhook.clientConfig.service",
+     REFERENCE_TRUST, WHY_WEBHOOK, find_named},
+    {&model_kind_customresourcedefinition, "spec.conversion.webhook.clientConfig.url",
+     REFERENCE_TRUST, WHY_WEBHOOK, find_in_url},
+    {&model_kind_apiservice, "spec.service", REFERENCE_TRUST,
+     "its Service receives the API requests of all users", find_named},
+    {&model_kind_validatingadmissionpolicybinding, "spec.paramRef", REFERENCE_TRUST,
+     "its parameters decide what the cluster admits", find_named},
+    {&model_kind_acmeissuer, "spec.server", REFERENCE_TRUST, WHY_ISSUER, find_in_url},
+    {&model_kind_acmeissuer, "spec.dns01.httpreq.endpoint", REFERENCE_TRUST, WHY_ISSUER,
+     find_in_url},
+    {&model_kind_namespace, "", REFERENCE_TRUST,
+     "kube-system runs the builds of the cluster (references.c)", NULL},
+    {&model_kind_acmeissuer, "spec.dns01.secretName", REFERENCE_TRUST,
+     "the Secret is in kube-system (references.c)", NULL},
+    /* The namespace can act on the cluster. */
+    {&model_kind_clusterrolebinding, "subjects", REFERENCE_TRUST,
+     "accounts get rights everywhere (bindings.c)", NULL},
+    {&model_kind_rolebinding, "subjects", REFERENCE_TRUST,
+     "accounts get rights in another namespace (bindings.c)", NULL},
+    {&model_kind_clusterrole, "", REFERENCE_TRUST,
+     "widening it counts like its bindings (strategies/roles.c)", NULL},
+    {&model_kind_pod, "", REFERENCE_TRUST,
+     "it exceeds the baseline level and the grants (trust_changes.c)", NULL},
+    {&model_kind_csidriver, "", REFERENCE_TRUST,
+     "the pods of a driver need host paths (trust_changes.c)", NULL},
+    /* Grants. */
+    {&model_kind_clusterrole, "rules", REFERENCE_GRANT,
+     "a host port, a host path, a capability, or reading Nodes", NULL},
+    {&model_kind_clusterrolebinding, "", REFERENCE_GRANT,
+     "system:authenticated shares with everyone, with a warning", NULL},
+    {&model_kind_rolebinding, "", REFERENCE_GRANT, "a tenant shares its own namespace", NULL},
+    {&model_kind_namespace, "", REFERENCE_GRANT,
+     "its metadata allows host ports or the metadata service", NULL},
+    {&model_kind_persistentvolume, "spec.claimRef", REFERENCE_GRANT,
+     "the namespace gets this volume", NULL},
+    {&model_kind_persistentvolume, "spec.csi.controllerPublishSecretRef", REFERENCE_GRANT,
+     WHY_DRIVER_SECRET, NULL},
+    {&model_kind_persistentvolume, "spec.csi.nodeStageSecretRef", REFERENCE_GRANT,
+     WHY_DRIVER_SECRET, NULL},
+    {&model_kind_persistentvolume, "spec.csi.nodePublishSecretRef", REFERENCE_GRANT,
+     WHY_DRIVER_SECRET, NULL},
+    {&model_kind_persistentvolume, "spec.csi.controllerExpandSecretRef", REFERENCE_GRANT,
+     WHY_DRIVER_SECRET, NULL},
+    {&model_kind_persistentvolume, "spec.csi.nodeExpandSecretRef", REFERENCE_GRANT,
+     WHY_DRIVER_SECRET, NULL},
+    {&model_kind_storageclass, "parameters", REFERENCE_GRANT, WHY_DRIVER_SECRET, NULL},
+    {&model_kind_volumeattachment, "spec.source", REFERENCE_GRANT, WHY_DRIVER_SECRET, NULL},
+    {&model_kind_persistentvolume, "spec.nfs.server", REFERENCE_GRANT,
+     "whoever runs the server holds the data of this volume", NULL},
+    {&model_kind_acmeissuer, "spec.dns01.rfc2136.nameserver", REFERENCE_GRANT,
+     "whoever runs the server controls its domains already", NULL},
+    {&model_kind_addresspool, "spec.namespaces", REFERENCE_GRANT,
+     "the namespace may use these addresses", NULL},
+    {&model_kind_acmeissuer, "spec.dns01.domains.namespaces", REFERENCE_GRANT,
+     "the namespace gets certificates for the domain", NULL},
+    {&model_kind_networkpolicy, "spec.ingress.from.namespaceSelector", REFERENCE_GRANT,
+     "the policy's owner accepts the traffic", NULL},
+    {&model_kind_networkpolicy, "spec.egress.to.namespaceSelector", REFERENCE_GRANT,
+     "the policy's owner allows the traffic", NULL},
+    {&model_kind_ingress, "", REFERENCE_GRANT,
+     "its owner may let a Service elsewhere authenticate its requests", NULL},
+    {&model_kind_service, "", REFERENCE_GRANT,
+     "its owner may point an ExternalName elsewhere; ports have owners", NULL},
+    {&model_kind_custom, "", REFERENCE_GRANT,
+     "Gateways and ReferenceGrants admit routes; other kinds are up to their operator", NULL},
+    /* References that give the namespace nothing. */
+    {&model_kind_mutatingwebhookconfiguration, "webhooks.namespaceSelector", REFERENCE_HARMLESS,
+     WHY_SELECTS, NULL},
+    {&model_kind_validatingwebhookconfiguration, "webhooks.namespaceSelector", REFERENCE_HARMLESS,
+     WHY_SELECTS, NULL},
+    {&model_kind_validatingadmissionpolicy, "spec.matchConstraints.namespaceSelector",
+     REFERENCE_HARMLESS, WHY_SELECTS, NULL},
+    {&model_kind_validatingadmissionpolicybinding, "spec.matchResources.namespaceSelector",
+     REFERENCE_HARMLESS, WHY_SELECTS, NULL},
+    {&model_kind_pod, "spec.affinity", REFERENCE_HARMLESS, "it affects only placement", NULL},
+    {&model_kind_ingressclass, "spec.parameters", REFERENCE_HARMLESS, WHY_UNFOLLOWED, NULL},
+    {&model_kind_serviceaccount, "secrets", REFERENCE_HARMLESS, WHY_UNFOLLOWED, NULL},
+    {&model_kind_endpoints, "subsets.addresses.targetRef", REFERENCE_HARMLESS, WHY_UNFOLLOWED,
+     NULL},
+    {&model_kind_endpoints, "subsets.notReadyAddresses.targetRef", REFERENCE_HARMLESS,
+     WHY_UNFOLLOWED, NULL},
+    {&model_kind_endpointslice, "endpoints.targetRef", REFERENCE_HARMLESS, WHY_UNFOLLOWED, NULL},
+    {&model_kind_event, "involvedObject", REFERENCE_HARMLESS, WHY_UNFOLLOWED, NULL},
+    {&model_kind_event, "related", REFERENCE_HARMLESS, WHY_UNFOLLOWED, NULL},
+    /* Kinds without such a reference. */
+    {&model_kind_podtemplate, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_deployment, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_statefulset, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_daemonset, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_replicaset, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_replicationcontroller, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_job, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_cronjob, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_pipeline, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_pipelinerun, "", REFERENCE_HARMLESS, WHY_AS_POD, NULL},
+    {&model_kind_configmap, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_secret, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_role, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_lease, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_horizontalpodautoscaler, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_poddisruptionbudget, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_persistentvolumeclaim, "", REFERENCE_HARMLESS, WHY_LOCAL, NULL},
+    {&model_kind_controllerrevision, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_scaledecision, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_podadmission, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_jobprogress, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_cronjobprogress, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_pipelinerunprogress, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_canaryprogress, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_loadedimage, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_limitrange, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_resourcequota, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_acmeaccount, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_acmeorder, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_priorityclass, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_runtimeclass, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_certificatesigningrequest, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_csinode, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_csistoragecapacity, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_volumeattributesclass, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_volumebinding, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_volumereplication, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_volumereplica, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+    {&model_kind_node, "", REFERENCE_HARMLESS, WHY_RESERVED, NULL},
+};
+const size_t references_count = ARRAY_LENGTH(references);
+
+/* Follows `*path` to its end, or to the first list. */
+static struct bytes follow_reference(struct bytes value, const char **path)
+{
+    char key[32];
+    while (**path != '\0' && value.size_bytes > 0 && value.data[0] != '[') {
+        const size_t length = strcspn(*path, ".");
+        TEXT_FORMAT(key, "%.*s", (int)length, *path);
+        *path += length + ((*path)[length] == '.');
+        value = slice_from_member(value, key);
+    }
+    return value.size_bytes > 0 ? slice_first(value) : value;
+}
+
+/* The row's path may lead through one list. */
+static void add_referenced(struct api *api, const struct reference *row, struct bytes body,
+                           const char *text, json_t *names)
+{
+    const char *path = row->path;
+    const struct bytes value = follow_reference(body, &path);
+    for (size_t at = bytes_have_prefix(value, "["); at + 1 < value.size_bytes;) {
+        const struct bytes item =
+            slice_first((struct bytes){value.data + at, value.size_bytes - at});
+        const char *rest = path;
+        buf_auto_t name = BUF_INIT;
+        row->find(api, follow_reference(item, &rest), &name);
+        if (name.size_bytes > 0)
+            json_object_set_new(names, buf_text(&name), json_string(text));
+        at += item.size_bytes + 1;
+    }
+}
+
+json_t *references_of(struct api *api, const struct model_kind_info *kind, struct bytes body)
+{
+    json_t *names = json_object();
+    for (size_t i = 0; i < references_count; i++)
+        if (references[i].kind == kind && references[i].find != NULL)
+            add_referenced(api, &references[i], body, references[i].reason, names);
+    return names;
+}
+
+const char *references_find(struct api *api, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (string_equal(namespace_name, REFERENCES_SYSTEM_NAMESPACE))
+        return "namespaces//" REFERENCES_SYSTEM_NAMESPACE;
+    if (api->referenced == NULL) {
+        api->referenced = json_object();
+        for (const struct reference *row = references; row < references + references_count; row++)
+            if (row->find != NULL)
+                CORE_OBJECTS_FOREACH (object, api->host.core,
+                                      model_key_prefix(row->kind, "", prefix))
+                    add_referenced(api, row, object->body, object->key, api->referenced);
+    }
+    const json_t *key = json_object_get(api->referenced, namespace_name);
+    return key != NULL ? json_text(key) : NULL;
+}
+
+void references_on_change(struct api *api, struct bytes key)
+{
+    for (size_t i = 0; i < references_count && api->referenced != NULL; i++)
+        if (references[i].find != NULL && bytes_have_prefix(key, references[i].kind->plural)) {
+            json_decref(api->referenced);
+            api->referenced = NULL;
+        }
+}

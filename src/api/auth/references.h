@@ -1,0 +1,37 @@
+/* Every way in which something outside a namespace relies on its contents, or gives its accounts
+ * rights (docs/adr/0310). tests/unit/api/test_references.c compares the table with the schemas. */
+#ifndef SHOAL_API_AUTH_REFERENCES_H
+#define SHOAL_API_AUTH_REFERENCES_H
+
+#include "api/api.h"
+#include "model/kind.h"
+
+#define REFERENCES_SYSTEM_NAMESPACE "kube-system"
+
+enum reference_effect {
+    REFERENCE_HARMLESS,
+    REFERENCE_GRANT, /* The owner of something shares only that. The namespace stays confined. */
+    REFERENCE_TRUST, /* The namespace must be trusted. */
+};
+
+struct reference {
+    const struct model_kind_info *kind;
+    /* A dotted field and all below it, where lists are implied. "" for what no field names. */
+    const char *path;
+    enum reference_effect effect;
+    const char *reason;
+    /* Adds the namespace that a value of the field names to `found`. A row with REFERENCE_TRUST has
+     * this function, or its reason names the file that enforces it. */
+    void (*find)(struct api *api, struct bytes value, struct buf *found);
+};
+extern const struct reference references[];
+extern const size_t references_count;
+
+/* Returns a new map from the namespaces that a canonical object needs to be trusted, to why. */
+json_t *references_of(struct api *api, const struct model_kind_info *kind, struct bytes body);
+/* Returns the key of an object through which the cluster relies on the namespace, or NULL. It is
+ * valid until an object changes. */
+const char *references_find(struct api *api, const char *namespace_name);
+void references_on_change(struct api *api, struct bytes key);
+
+#endif
