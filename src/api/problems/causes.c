@@ -88,6 +88,7 @@ static const struct cause_rule vacancy_rules[] = {
     {NULL, "0/", "is not registered", HINT_CSI_DRIVER},
     {NULL, "claim \"", " waits for ", HINT_CLAIM_BUSY},
     {NULL, "claim \"", "cannot clone", HINT_CLAIM_BUSY},
+    {NULL, "0/", "waiting for unreachable nodes", HINT_POD_NODE_DOWN},
     {NULL, "0/", "not enough ", HINT_RESOURCES},
     {NULL, "0/", "is cordoned", HINT_CORDONED},
     {NULL, "0/", "has a taint", HINT_TAINTS},

@@ -14,6 +14,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* Maximum slots listed per workload. Slots without a Ready pod come first. */
@@ -121,6 +122,10 @@ static const char *describe_wait(const struct explanation *explanation)
     const struct control_workload *workload = explanation->workload;
     const struct vacancy *vacancy =
         vacancy_find(workload, explanation->slot.ordinal, explanation->spec->template_hash);
+    const struct control_view *view = explanation->ctx->view;
+    if (workload->preempts && workload->priority > explanation->ctx->control->lowest_priority &&
+        wait_end_of_preemption(view, workload, explanation->slot.ordinal) > view->now.boot_ms)
+        return "the pod may preempt others when the wait for unreachable nodes ends";
     if (vacancy == NULL || vacancy->entry == 0)
         return "the pod starts as soon as one of the reasons above is resolved";
     (void)room_plan(explanation->ctx->control, explanation->ctx->view);
