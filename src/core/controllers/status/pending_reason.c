@@ -128,9 +128,10 @@ static void describe_wait_end(const struct control_view *view, boot_ms_t end_boo
 static void describe_remedy(const struct control_view *view, const char *alternative,
                             struct buf *text)
 {
-    buf_printf(text, "; to stop waiting, %suse shoal node remove%s",
-               view->is_minority ? "" : alternative,
-               view->lacks_majority ? " after shoal lease reset" : "");
+    buf_printf(text, "; to stop waiting, %suse shoal node remove",
+               view->is_minority ? "" : alternative);
+    if (view->lacks_majority)
+        buf_append_text(text, " after shoal lease reset");
 }
 
 /* Appends a description of what a pod on an unreachable node is waiting for. */
