@@ -117,15 +117,17 @@ static bool has_finished(struct core *core, const struct queued *job)
 }
 
 /* A slot of a Job that has lost its pod may be backing off. After the death of nodes, any workload
- * may be, and says so. */
+ * may be, and says so. So does a Job that a minority leaves to the other nodes. */
 static bool may_back_off(struct core *core, const struct queued *workload, uint32_t ordinal)
 {
     char text[64];
     if (workload->is_job && (workload->assigned_slots >> ordinal & 1) != 0)
         return true;
-    return !workload->is_calm && workload->assigned_slots != 0 &&
-           strstr(core_why_pending(core, workload->uid, ordinal, text, sizeof(text)), "back-off") !=
-               NULL;
+    if (workload->is_calm)
+        return false;
+    (void)core_why_pending(core, workload->uid, ordinal, text, sizeof(text));
+    return (workload->assigned_slots != 0 && strstr(text, "back-off") != NULL) ||
+           (workload->is_job && strstr(text, "unreachable nodes; the pod starts") != NULL);
 }
 
 static void read_slots(const struct sim *sim, const struct sim_node *node, struct queued *workload,
