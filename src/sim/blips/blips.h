@@ -35,10 +35,11 @@ struct blip_app {
 struct sim_blips {
     struct prng prng;
     struct blip_app apps[BLIP_ROLES_COUNT];
-    uint64_t changed_ms; /* When a pod of `apps` last started or stopped. */
-    uint64_t blip_ms;    /* The length of the last disturbance. */
-    bool is_cut;         /* The links fail steadily, and the cluster was settled before. */
-    bool is_chaotic;     /* Faults overlap, so a rival may die while a pod stops for it. */
+    uint64_t changed_ms;          /* When a pod of `apps` last started or stopped. */
+    uint64_t blip_ms;             /* The length of the last disturbance. */
+    uint64_t rebalances_until_ms; /* A restarted agent may still receive pods. */
+    bool is_cut;                  /* The links fail steadily, and the cluster was settled before. */
+    bool is_chaotic;              /* Faults overlap, so a rival may die while a pod stops for it. */
 };
 
 #define BLIP_APPS_FOREACH(sim, app)                                                                \

@@ -158,7 +158,7 @@ void blips_create(struct sim *sim)
                    "{apiVersion: v1, kind: Service, metadata: {name: all}, spec: {selector: "
                    "{tier: all}, ports: [{port: 80}]}}");
     if (blips_draw(sim, 0, 2) == 0) {
-        once_create_cronjob(sim, &sim->nodes[0], "Forbid", 1, 0);
+        once_create_cronjob(sim, &sim->nodes[0], "Forbid", blips_draw(sim, 1, 2), 0);
         (void)once_create(sim, &sim->nodes[0], false);
     }
     blips_apply_all(sim);

@@ -52,6 +52,8 @@ static uint64_t outlasted_ms(const struct sim *sim, const struct sim_pod *pod)
         sim->now_ms - pod->blip.started_ms > BLIP_OLD_MS ? BLIP_LONG_MS : BLIP_SHORT_MS;
     if (app == NULL)
         return default_ms;
+    if (app->role == BLIP_WEB && sim->now_ms < sim->blips->rebalances_until_ms)
+        return 0;
     if (app->fails_over && sim->options.nodes >= 3)
         return harmless_ms(app->failover_delay_s, BLIP_SHORT_MS);
     /* No other node can start these pods, or its spare yields to them. */
@@ -219,13 +221,14 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
             times[app->role] = healing_time_of(sim, app);
     for (bool waits = true; waits && blips_pass(sim, POLL_MS);) {
         const uint64_t passed_ms = sim->now_ms - died_ms;
+        const uint64_t drift_ms = sim_has_fault(sim, SIM_FAULT_DRIFT) ? passed_ms / 100 : 0;
         waits = false;
         BLIP_APPS_FOREACH (sim, app) {
             struct healing_time *time = &times[app->role];
             if (time->max_ms == 0)
                 continue;
             const bool is_ready = is_app_ready(sim, app, false);
-            if (is_ready ? passed_ms < time->min_ms : passed_ms > time->max_ms)
+            if (is_ready ? passed_ms < time->min_ms : passed_ms - drift_ms > time->max_ms)
                 sim_break(sim, "invariant 307: %s is %s Ready %u ms after m%u died", app->name,
                           is_ready ? "already" : "not", (unsigned)passed_ms, victim->index);
             time->max_ms = is_ready ? 0 : time->max_ms;

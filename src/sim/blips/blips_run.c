@@ -92,11 +92,33 @@ static void boot_all(struct sim *sim)
 
 /* ---- Episodes */
 
+static void play_death(struct sim *sim)
+{
+    sim_trace(sim, "episode: death");
+    blips_check_death(sim, any_node(sim));
+    /* The survivor of two nodes may have lost the only voter. */
+    if (sim->options.nodes >= 3 && blips_draw(sim, 0, 1) == 0 && blips_pass(sim, CALM_MS)) {
+        disturb(sim, BLIP_SHORT_MS);
+        (void)blips_pass(sim, AFTERMATH_MS);
+        blips_protect(sim, UINT64_MAX);
+    }
+    boot_all(sim);
+}
+
 static void play_short_blips(struct sim *sim)
 {
+    if (blips_draw(sim, 0, 2) == 0) { /* The new agent has only just adopted its pods. */
+        sim->blips->rebalances_until_ms = sim->now_ms + CALM_MS / 2;
+        fault_crash(sim, any_node(sim), 100);
+        (void)blips_pass(sim, blips_draw(sim, 1000, 5000));
+    }
     do
         disturb(sim, blips_draw(sim, 0, 2) == 0 ? 8000 : BLIP_SHORT_MS);
-    while (blips_draw(sim, 0, 2) > 0 && blips_settle(sim, AFTERMATH_MS));
+    while (blips_draw(sim, 0, 2) > 0 && blips_settle(sim, blips_draw(sim, 100, 8000)));
+    if (blips_draw(sim, 0, 2) == 0 && blips_settle(sim, AFTERMATH_MS)) {
+        blips_protect(sim, UINT64_MAX);
+        play_death(sim);
+    }
 }
 
 static void play_long_blip(struct sim *sim)
@@ -120,18 +142,6 @@ static void play_ghosts(struct sim *sim)
     sim->blips->is_cut = false;
     if (blips_pass(sim, AFTERMATH_MS))
         restart_containers(sim);
-}
-
-static void play_death(struct sim *sim)
-{
-    sim_trace(sim, "episode: death");
-    blips_check_death(sim, any_node(sim));
-    if (blips_draw(sim, 0, 1) == 0 && blips_pass(sim, CALM_MS)) {
-        disturb(sim, BLIP_SHORT_MS);
-        (void)blips_pass(sim, AFTERMATH_MS);
-        blips_protect(sim, UINT64_MAX);
-    }
-    boot_all(sim);
 }
 
 static void play_reboot(struct sim *sim)

@@ -174,10 +174,11 @@ static void end_pod(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
     ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
     pod->finished = true;
     pod->ready = false;
-    pod->failed = jobs_has(&assignment) ? jobs_pod_fails(sim, &assignment)
-                                        : pod->rank.fails || pod->late ||
-                                              (pod->is_cron_run && !sim->options.slow &&
-                                               prng_below(&sim->job_prng, 8) == 0);
+    pod->failed = jobs_has(&assignment)
+                      ? jobs_pod_fails(sim, &assignment)
+                      : pod->rank.fails || pod->late ||
+                            (pod->is_cron_run && !sim->options.slow && !sim->options.blips &&
+                             prng_below(&sim->job_prng, 8) == 0);
     pod->late = false;
     node->used_cpu_milli -= pod->cpu_milli;
     node->used_memory_bytes -= pod->memory_bytes;
