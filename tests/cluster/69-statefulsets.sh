@@ -159,3 +159,24 @@ case_a_statefulset_is_created_again_around_its_running_pods() {
     machine_exec m3 shoal delete pvc data-db-0 data-db-1
     then_clean
 }
+
+case_the_shim_enforces_a_lease_only_once_a_second_node_has_joined() {
+    local pids
+    discard_cluster
+    machines_make 2
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
+    apply_members m1 1 web:1
+    expect_soon 60 "the pod is Ready" _members_run m1 db-0=1
+    pids=$(container_pids m1)
+    machine_signal m1 agent STOP
+    sleep 17 # Longer than the lease.
+    machine_signal m1 agent CONT
+    cluster_agent_start m2
+    cluster_await_members m1 2
+    sleep 3 # The agent sets the deadline within a second, and nothing shows that.
+    expect_equal "the processes of the pod" "$pids" "$(container_pids m1)"
+    machine_signal m1 agent STOP
+    expect_soon_equal 20 "the processes after the lease" '' container_pids m1
+    discard_cluster
+}
