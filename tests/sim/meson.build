@@ -53,6 +53,7 @@ foreach name, options : {
   'released-pod-is-adopted': '--nodes 3 --seed 102 --duration 40 --faults all',
   'overwritten-handover': '--nodes 5 --seed 8000376 --duration 60 --run-once --liar',
   'move-finished-twice': '--nodes 3 --seed 8000342 --duration 400 --replicas',
+  'death-of-a-pod-that-was-awaited-before': '--no-api --nodes 3 --seed 129 --duration 400 --replicas',
   'loser-of-a-deleted-winner': '--nodes 2 --seed 8000988 --duration 60 --history --faults all',
   'replacement-waits-for-volume': '--nodes 3 --seed 2 --duration 60 --faults partition,one-way,flap,stall,crash,power --csi',
   'undone-shared-detachment': '--nodes 1 --seed 9 --duration 120 --csi',

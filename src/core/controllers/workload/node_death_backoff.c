@@ -75,13 +75,15 @@ boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t no
 void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     uint32_t count = 0;
-    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
-                          .is_stale = true) {
-        bool soon = ctx->view->now.wall_ms < assignment->created_wall_ms + SOON_MS;
-        if (soon && assignment->template_hash == workload->template_hash &&
-            assignment->node_deaths >= count)
-            count = assignment->node_deaths + 1;
-    }
+    for (int is_stale = workload->on_silence != SILENCE_RESTART; is_stale <= 1; is_stale++)
+        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = is_stale) {
+            bool soon = ctx->view->now.wall_ms < assignment->created_wall_ms + SOON_MS;
+            if ((is_stale || assignment->awaited) && soon &&
+                assignment->template_hash == workload->template_hash &&
+                assignment->node_deaths >= count)
+                count = assignment->node_deaths + 1;
+        }
     raise(ctx->view, workload, count);
 }
 
