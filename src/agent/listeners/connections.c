@@ -148,7 +148,8 @@ static struct local *local_new(struct agent *agent, bool guarded)
     return local;
 }
 
-/* Starts serving a connection. Drops it and returns false if the API has too many. */
+/* Starts serving a connection. Drops it and returns false if the API has too many, or if the agent is
+ * stopping: the loop still runs then, and a client could keep it running. */
 static bool local_start(struct local *local)
 {
     const struct api_transport transport = {
@@ -161,7 +162,8 @@ static bool local_start(struct local *local)
         .close = local_close,
         .abort = local_abort,
     };
-    local->connection = api_connection_new(local->agent->api, &transport, false);
+    if (!local->agent->closing)
+        local->connection = api_connection_new(local->agent->api, &transport, false);
     if (local->connection != NULL &&
         uv_read_start((uv_stream_t *)&local->pipe, local_alloc, local_on_read) == 0)
         return true;
