@@ -19,6 +19,10 @@ struct inbox;
 
 struct inbox *inbox_new(void);
 void inbox_free(struct inbox *inbox);
+/* Returns true if a stream message must be treated like a datagram, because it carries one or tests
+ * a path. Peers would otherwise find that streams bypass the inbox, and move their traffic there.
+ */
+bool inbox_takes_stream(const struct event *event);
 /* Returns false if the caller must process the datagram now. Otherwise keeps a copy. */
 bool inbox_defer(struct inbox *inbox, boot_ms_t now_boot_ms, const struct event *event);
 /* Returns false, and ends the time slice, if it is used up or no datagram waits. The event is valid

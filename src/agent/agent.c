@@ -15,6 +15,7 @@
 #include "disk/disk.h"
 #include "registry/registry.h"
 #include "seal/random.h"
+#include "shoal/inbox.h"
 #include "src/agent/addresses/service_range.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/api_host.h"
@@ -26,6 +27,7 @@
 #include "src/agent/cluster/join.h"
 #include "src/agent/cluster/labels.h"
 #include "src/agent/cluster/node_name.h"
+#include "src/agent/cluster/reachability.h"
 #include "src/agent/cluster/refetch.h"
 #include "src/agent/cluster/seeds.h"
 #include "src/agent/containers.h"
@@ -117,12 +119,16 @@ static void on_stream_message(void *context, const struct net_origin *from, stru
     if (!identity_admits_stream(context, from->id))
         return;
     node_address_contacted(context, &from->local);
-    agent_step(context, &(struct event){.kind = EVENT_STREAM,
-                                        .node = from->id,
-                                        .address = from->address,
-                                        .key_id = from->key_id,
-                                        .by_token = from->by_token,
-                                        .payload = message});
+    const struct event event = {.kind = EVENT_STREAM,
+                                .node = from->id,
+                                .address = from->address,
+                                .key_id = from->key_id,
+                                .by_token = from->by_token,
+                                .payload = message};
+    if (inbox_takes_stream(&event))
+        agent_receive(context, &event);
+    else
+        agent_step(context, &event);
 }
 
 static void on_stream_failed(void *context, uint64_t to_id, const struct address *address,
@@ -300,7 +306,8 @@ static int open_all(struct agent *agent, struct error *error)
     if ((!agent->closing && join_run(agent, error) < 0) ||
         (!agent->closing && refetch_run(agent, error) < 0) ||
         (!agent->closing &&
-         (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)))
+         (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)) ||
+        (!agent->closing && reachability_check(agent, &listen, error) < 0))
         return -1;
     if (agent->closing)
         return 0;

@@ -269,6 +269,7 @@ void probe_step(struct member_table *table, struct inquiry *inquiry, struct memb
         return;
     case PROBE_INDIRECT:
         if (!is_only_slow(table, inquiry)) {
+            (void)output_add(output, MEMBER_UNANSWERED, inquiry->node);
             send_ping_requests(table, inquiry, output);
             send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
         }

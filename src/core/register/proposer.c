@@ -507,6 +507,15 @@ static void give_up(struct registers *registers, struct operation *operation)
                      operation->uncertain ? REGISTER_UNKNOWN : REGISTER_UNAVAILABLE);
 }
 
+static void time_out_round(struct registers *registers, struct operation *operation)
+{
+    const struct register_output *output = registers->output;
+    for (size_t i = 0; i < operation->quorum.targets_count && output->overdue != NULL; i++)
+        if (((operation->responded | operation->pending) & 1u << i) == 0)
+            output->overdue(output->context, operation->quorum.targets[i]);
+    try_again(registers, operation);
+}
+
 void proposer_timer(struct registers *registers)
 {
     for (size_t i = registers->operations_count; i-- > 0;) {
@@ -523,7 +532,7 @@ void proposer_timer(struct registers *registers)
                  register_quorum_is_met(&operation->quorum, operation->responded))
             read_quorum(registers, operation);
         else
-            try_again(registers, operation);
+            time_out_round(registers, operation);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "shoal/pod_objects.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/records/deletion_scope.h"
 #include "src/core/step/records/features.h"
 #include "src/core/step/records/pod_objects.h"
@@ -228,8 +229,8 @@ static void send_offers(void *context, uint64_t node, const char *workload_key,
     for (size_t i = 0; i < offers_count; i++)
         wire_put_offer(&payload, &offers[i]);
     if (again && swim_address(core, node, &address))
-        effects_stream(core->effects, node, &address,
-                       (struct bytes){payload.data, payload.size_bytes});
+        path_send(core, node, &address, MEMBER_VIA_STREAM,
+                  (struct bytes){payload.data, payload.size_bytes});
     else
         send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
 }

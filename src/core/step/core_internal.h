@@ -149,6 +149,9 @@ struct core {
 
     /* ---- members/ */
     struct capacity capacity;
+    struct paths *paths;
+    uint64_t *streamless; /* The nodes whose status has `lacks_streams`. */
+    size_t streamless_count, streamless_capacity;
 
     /* ---- problems.c */
     struct problems problems;

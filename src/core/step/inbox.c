@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "src/core/step/members/detour.h"
 #include "wire/scan.h"
 
 /* The classes take turns, so a flood in one neither delays nor starves the others. */
@@ -13,6 +14,7 @@ enum inbox_class { INBOX_PROBES, INBOX_REGISTERS, INBOX_OTHER, INBOX_CLASSES_COU
 struct inbox_datagram {
     STAILQ_ENTRY(inbox_datagram) link;
     boot_ms_t read_boot_ms;
+    enum event_kind kind;
     uint64_t node;
     struct address address;
     uint8_t key_id;
@@ -46,6 +48,7 @@ static enum inbox_class class_of_payload(struct bytes payload)
         case WIRE_MESSAGE_PING_REQUEST:
         case WIRE_MESSAGE_ACK:
         case WIRE_MESSAGE_NACK:
+        case WIRE_MESSAGE_PATH_PROBE:
             return INBOX_PROBES;
         case WIRE_MESSAGE_REGISTER_PREPARE:
         case WIRE_MESSAGE_REGISTER_PROMISE:
@@ -124,13 +127,26 @@ uint64_t inbox_dropped_count(const struct inbox *inbox)
     return inbox->dropped_count;
 }
 
+bool inbox_takes_stream(const struct event *event)
+{
+    struct wire_head array, type;
+    if (event->by_token || event->payload.size_bytes > DATAGRAM_BYTES_MAX + DETOUR_BYTES_MAX)
+        return false;
+    struct wire_detour inner = detour_peek(event->payload);
+    return (inner.origin != 0 && !inner.is_stream) ||
+           (wire_scan_head(&inner.payload, &array) && wire_scan_head(&inner.payload, &type) &&
+            type.value == WIRE_MESSAGE_PATH_PROBE);
+}
+
 bool inbox_defer(struct inbox *inbox, boot_ms_t now_boot_ms, const struct event *event)
 {
     if (inbox_is_empty(inbox) && slice_has_time(inbox, now_boot_ms))
         return false;
-    struct inbox_queue *queue = &inbox->queues[class_of_payload(event->payload)];
+    struct inbox_queue *queue =
+        &inbox->queues[class_of_payload(detour_peek(event->payload).payload)];
     struct inbox_datagram *datagram = mem_alloc(1, sizeof(*datagram) + event->payload.size_bytes);
     *datagram = (struct inbox_datagram){.read_boot_ms = now_boot_ms,
+                                        .kind = event->kind,
                                         .node = event->node,
                                         .address = event->address,
                                         .key_id = event->key_id,
@@ -171,7 +187,7 @@ bool inbox_take(struct inbox *inbox, boot_ms_t now_boot_ms, struct event *ret_ev
         return false;
     }
     /* The timer runs the controllers, once for the whole slice. */
-    *ret_event = (struct event){.kind = EVENT_DATAGRAM,
+    *ret_event = (struct event){.kind = datagram->kind,
                                 .pauses_control = true,
                                 .node = datagram->node,
                                 .address = datagram->address,

@@ -3,7 +3,9 @@
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/keys/keys.h"
+#include "src/core/step/members/detour.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
 #include "src/core/step/replication/replication.h"
@@ -51,18 +53,18 @@ static void send_hinted(struct core *core, uint64_t node, const struct address *
         store_put_newest(core->store, want->key_hashes[i], &record);
         struct bytes bytes = {record.data, record.size_bytes};
         if (packet.size_bytes > 0 && packet.size_bytes + bytes.size_bytes > DATAGRAM_BYTES_MAX) {
-            effects_datagram(core->effects, node, address,
-                             (struct bytes){packet.data, packet.size_bytes});
+            path_send(core, node, address, MEMBER_VIA_DATAGRAM,
+                      (struct bytes){packet.data, packet.size_bytes});
             buf_clear(&packet);
         }
         if (bytes.size_bytes > DATAGRAM_BYTES_MAX)
-            effects_stream(core->effects, node, address, bytes);
+            path_send(core, node, address, MEMBER_VIA_STREAM, bytes);
         else
             buf_append(&packet, bytes.data, bytes.size_bytes);
     }
     if (packet.size_bytes > 0)
-        effects_datagram(core->effects, node, address,
-                         (struct bytes){packet.data, packet.size_bytes});
+        path_send(core, node, address, MEMBER_VIA_DATAGRAM,
+                  (struct bytes){packet.data, packet.size_bytes});
 }
 
 /* Applies a node's record, unless its generation or seq is implausible. Returns the record's key
@@ -258,6 +260,17 @@ static bool take_control(struct core *core, uint64_t node, const struct wire_mes
     }
 }
 
+/* Without a node ID, the transport cannot reuse the connection that the joining node has opened. */
+static void dial_back(struct core *core, const struct wire_address *wanted, struct buf *response)
+{
+    const struct address address = swim_address_of(wanted);
+    if (response->size_bytes > 0 || !address_is_set(&address))
+        return; /* One stream message opens at most one connection. */
+    wire_put_dial_back(response, &(struct wire_dial_back){.has_address = false});
+    effects_stream(core->effects, 0, &address,
+                   (struct bytes){response->data, response->size_bytes});
+}
+
 /* Returns false if the rest of the payload must be dropped. */
 static bool take(struct core *core, uint64_t node, const struct address *address,
                  const struct wire_message *message, struct bytes encoded, struct buf *response)
@@ -280,6 +293,14 @@ static bool take(struct core *core, uint64_t node, const struct address *address
         return true;
     case WIRE_MESSAGE_CLOCK:
         clocks_take(core, node, &message->as.clock);
+        return true;
+    case WIRE_MESSAGE_PATH_PROBE:
+        if (path_take_probe(core, node, &message->as.path_probe))
+            commits_resend_to(core, node);
+        return true;
+    case WIRE_MESSAGE_DIAL_BACK:
+        if (response != NULL && message->as.dial_back.has_address)
+            dial_back(core, &message->as.dial_back.address, response);
         return true;
     case WIRE_MESSAGE_IDENTITY_QUERY:
         if (response != NULL)
@@ -314,7 +335,7 @@ static uint32_t spread_limit(const struct core *core, uint64_t node, bool stream
     return stream ? SPREAD_STREAM_MAX : UINT32_MAX;
 }
 
-void receive_payload(struct core *core, const struct event *event)
+static void take_payload(struct core *core, const struct event *event)
 {
     buf_auto_t response = BUF_INIT;
     struct address known;
@@ -322,24 +343,8 @@ void receive_payload(struct core *core, const struct event *event)
     const struct address *address = &event->address;
     struct bytes payload = event->payload;
     bool stream = event->kind == EVENT_STREAM;
-    if (core_is_banned(core, node)) {
-        core->stats.banned_rejected++;
-        return;
-    }
-    if (event->by_token) {
-        receive_from_joiner(core, event);
-        return;
-    }
-    if (outdated_rejects(core, event)) {
-        core->stats.messages_rejected++;
-        return;
-    }
-    member_heard(core->members, core->now, node, address,
-                 stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &core->member_output);
     if (stream && swim_address(core, node, &known))
         address = &known; /* Reply to the member's address, not to the stream's ephemeral port. */
-    swim_flush(core);
-    keys_note_peer_key(core, node, event->key_id);
     core->spread_left = spread_limit(core, node, stream);
     while (payload.size_bytes > 0) {
         struct wire_message message;
@@ -371,6 +376,36 @@ void receive_payload(struct core *core, const struct event *event)
         payload.size_bytes -= consumed_bytes;
     }
     if (response.size_bytes > 0)
-        effects_stream(core->effects, node, address,
-                       (struct bytes){response.data, response.size_bytes});
+        path_send(core, node, address, MEMBER_VIA_STREAM,
+                  (struct bytes){response.data, response.size_bytes});
+}
+
+static bool admits_sender(struct core *core, const struct event *event)
+{
+    if (core_is_banned(core, event->node))
+        core->stats.banned_rejected++;
+    else if (event->by_token)
+        receive_from_joiner(core, event);
+    else if (outdated_rejects(core, event))
+        core->stats.messages_rejected++;
+    else
+        return true;
+    return false;
+}
+
+/* Only the last hop counts as heard, because a relay could replay the payloads of a dead member. */
+void receive_payload(struct core *core, const struct event *event)
+{
+    const bool stream = event->kind == EVENT_STREAM;
+    struct event inner = *event;
+    if (!admits_sender(core, event))
+        return;
+    member_heard(core->members, core->now, event->node, &event->address,
+                 stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &core->member_output);
+    swim_flush(core);
+    keys_note_peer_key(core, event->node, event->key_id);
+    if (stream)
+        path_stream_heard(core, event->node);
+    if (detour_unwrap(core, &inner) && (inner.node == event->node || admits_sender(core, &inner)))
+        take_payload(core, &inner);
 }

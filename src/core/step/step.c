@@ -24,6 +24,7 @@
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/local_pods.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/receive.h"
 #include "src/core/step/records/records.h"
@@ -117,6 +118,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->registers = strong_new(config);
     core->services = services_new(config->service_range.last != 0 ? config->service_range
                                                                   : MODEL_SERVICE_RANGE_DEFAULT);
+    core->paths = paths_new();
     core->commits = commits_new(config, now);
     cluster_controllers_init(core);
     member_output_init(&core->member_output);
@@ -153,6 +155,8 @@ void core_free(struct core *core)
     control_free(core->control);
     registers_free(core->registers);
     datagram_outbox_fini(&core->outbox);
+    paths_free(core->paths);
+    mem_free(core->streamless);
     services_free(core->services);
     mem_free(core->voter_candidates);
     store_free(core->store);
@@ -298,6 +302,7 @@ static void report_to_membership(struct core *core, const struct event *event)
         return;
     case EVENT_STREAM_FAILED:
         member_stream_failed(core->members, core->now, event->node);
+        path_doubt(core, event->node);
         transfers_stream_failed(core, event->node);
         return;
     case EVENT_WATCH_LOST:
@@ -521,6 +526,7 @@ static void settle(struct core *core, const struct event *event)
     acks_settle(core);
     withdrawals_settle(core);
     keys_tick(core);
+    paths_settle(core);
     if (core->status_unpublished)
         records_publish_status(core);
     broadcast_flush(core);
@@ -589,6 +595,7 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = min_u64(deadline, pod_deletions_deadline(core));
     deadline = min_u64(deadline, commits_deadline(core));
     deadline = min_u64(deadline, withdrawals_deadline(core));
+    deadline = min_u64(deadline, paths_deadline(core));
     deadline = min_u64(deadline, keys_deadline(core));
     deadline = min_u64(deadline, outdated_deadline(core));
     return min_u64(deadline, swim_hold_deadline(core));

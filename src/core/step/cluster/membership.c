@@ -7,6 +7,7 @@
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/roster_reset.h"
 #include "src/core/step/replication/replication.h"
@@ -87,8 +88,8 @@ static void send_datagram(struct core *core, const struct member_output_item *it
         put_digest(core, item->node, &packet);
     if (item->may_piggyback)
         broadcast_piggyback(core, item->node, &packet);
-    effects_datagram(core->effects, item->node, &item->address,
-                     (struct bytes){packet.data, packet.size_bytes});
+    path_send(core, item->node, &item->address, MEMBER_VIA_DATAGRAM,
+              (struct bytes){packet.data, packet.size_bytes});
 }
 
 /* Makes a node's assignments stale up to `generation`, and valid above it. */
@@ -205,6 +206,7 @@ static void member_forgotten(struct core *core, uint64_t node)
                    (struct bytes){.data = NULL});
     store_forget_node(core->store, core->now, node);
     swim_refresh_candidate(core, node);
+    coordinator_status_changed(core, node);
     digests_forget(core, node);
     core->unknown_nodes_stale = true;
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
@@ -228,7 +230,10 @@ static void execute(struct core *core, const struct member_output_item *item)
         send_datagram(core, item);
         return;
     case MEMBER_SEND_STREAM:
-        effects_stream(core->effects, item->node, &item->address, item->payload);
+        path_send(core, item->node, &item->address, MEMBER_VIA_STREAM, item->payload);
+        return;
+    case MEMBER_UNANSWERED:
+        path_doubt(core, item->node);
         return;
     case MEMBER_WATCH:
         effects_watch(core->effects, item->node, &item->address);

@@ -1,14 +1,16 @@
 #include "src/core/step/members/majority.h"
 
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
 
 #define RESEND_MS 50
 /* A late timer shows that this node is busy. The responses may then be waiting in its own queue,
- * and each transmission adds up to 21 more. The interval is therefore a multiple of the delay,
+ * and each transmission adds more. The interval is therefore a multiple of the delay,
  * and doubles while the timer stays late. */
 #define DELAYS_PER_INTERVAL 32
 #define BUSY_RESEND_MS_MAX  4000
@@ -144,7 +146,6 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
                                .step = WIRE_COMMIT_STEP_POLL,
                                .term = majority->announced_term};
     buf_auto_t payload = BUF_INIT;
-    uint64_t hops[HOPS_MAX];
     for (size_t i = 0; i < voters->targets_count; i++) {
         struct member_view view;
         if ((responders & 1u << i) != 0 || !member_find(core->members, voters->targets[i], &view) ||
@@ -154,10 +155,9 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
         poll.target_generation = view.record->generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &poll);
-        const struct bytes bytes = {payload.data, payload.size_bytes};
-        for (size_t k = coordinator_next_hops(core, view.node, majority->sends_count, bytes, hops);
-             k > 0; k--)
-            send_to_node(core, hops[k - 1], bytes);
+        if (majority->waited_ms >= PATH_OVERDUE_MS)
+            path_doubt(core, view.node);
+        send_to_node(core, view.node, (struct bytes){payload.data, payload.size_bytes});
     }
     schedule_poll(core);
 }
@@ -241,11 +241,24 @@ void majority_member_changed(struct core *core, const struct member_output_item 
 
 /* ---- Messages */
 
+/* Returns the view hash (proto/gossip.md 6.2) without the members that coordinate nothing. Nodes
+ * may never agree on whether those are live. */
+static uint64_t coordinators_hash(const struct core *core)
+{
+    uint64_t hash = membership_of(core).view_hash;
+    struct member_view view;
+    for (size_t i = 0; i < core->streamless_count; i++)
+        if (member_find(core->members, core->streamless[i], &view) && is_live_status(view.status))
+            hash ^= hash64_pair(hash64_pair(view.node, view.record->generation),
+                                view.record->incarnation);
+    return hash;
+}
+
 void majority_answer(struct core *core, const struct wire_commit *poll,
                      struct wire_commit_result *result)
 {
     result->term = core->commits->majority.highest_term = max_u64(highest_term(core), poll->term);
-    result->view = membership_of(core).view_hash;
+    result->view = coordinators_hash(core);
 }
 
 void majority_take_result(struct core *core, const struct wire_commit_result *result)
@@ -255,7 +268,7 @@ void majority_take_result(struct core *core, const struct wire_commit_result *re
         return;
     const struct register_quorum voters = voters_of(core);
     const bool agrees = majority->announced_term == 0 || majority->waited_ms > DISAGREEMENT_MS ||
-                        result->view == membership_of(core).view_hash;
+                        result->view == coordinators_hash(core);
     majority->highest_term = max_u64(majority->highest_term, result->term);
     if (agrees && (register_quorum_bit(&voters, result->responder) & ~responders_of(core, &voters)))
         majority->responders[majority->responders_count++] = result->responder;

@@ -17,9 +17,8 @@ bool swim_may_heal(const struct core *core);
 /* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
  * it is not waiting. */
 boot_ms_t swim_hold_deadline(const struct core *core);
-/* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
- * unknown one. */
-void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* Returns true if the node's status says that it has no stream to any peer. */
+bool peer_lacks_streams(const struct core *core, uint64_t node);
 /* Returns true if the node has reported that it is still receiving the state. */
 bool peer_lacks_state(const struct core *core, uint64_t node);
 /* Returns true if its current run has reported the opposite (proto/state.md 6.10). */
@@ -27,8 +26,6 @@ bool peer_has_state(const struct core *core, uint64_t node);
 /* `record` may be NULL, which yields false. */
 bool leaving_is_announced(const struct wire_member *record);
 bool is_leaving_taint(const struct wire_taint *taint);
-/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
-void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first);
 /* Returns true if writes belong in `core.batch_queue`. */
 bool relay_is_enabled(const struct core *core);
 static inline bool is_live_status(enum member_status status)
@@ -36,6 +33,16 @@ static inline bool is_live_status(enum member_status status)
     return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
 }
 const char *own_status_key(const struct core *core, char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* ---- outbox.c */
+/* Sends a payload at once, with `path_send`. Does nothing for this node or an unknown one. */
+void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
+void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first);
+
+/* ---- preference_list.c */
+/* Call this when the node's status has changed or is gone. */
+void coordinator_status_changed(struct core *core, uint64_t node);
 
 /* ---- candidates.c */
 void swim_refresh_candidates(struct core *core);

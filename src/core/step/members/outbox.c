@@ -2,6 +2,34 @@
 
 #include "base/bytes.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
+
+/* Number of peers that are queried for a missing version. */
+#define QUERIED_MAX 8
+
+void send_to_node(struct core *core, uint64_t node, struct bytes payload)
+{
+    struct address address;
+    if (node != core->node && swim_address(core, node, &address))
+        path_send(core, node, &address, MEMBER_VIA_DATAGRAM, payload);
+}
+
+void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first)
+{
+    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
+    buf_auto_t packet = BUF_INIT;
+    size_t queried_count = 0;
+    wire_put_want(&packet, &want);
+    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
+    for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (view.self || view.node == first || view.status != MEMBER_ALIVE)
+            continue;
+        send_to_node(core, view.node, (struct bytes){packet.data, packet.size_bytes});
+        queried_count++;
+    }
+}
 
 void datagram_outbox_fini(struct datagram_outbox *outbox)
 {
@@ -15,7 +43,7 @@ static struct buf *datagram_for(struct core *core, uint64_t node, size_t size_by
     struct datagram_outbox *outbox = &core->outbox;
     for (size_t i = 0; i < outbox->count; i++)
         if (outbox->datagrams[i].node == node &&
-            outbox->datagrams[i].payload.size_bytes + size_bytes <= DATAGRAM_BYTES_MAX)
+            outbox->datagrams[i].payload.size_bytes + size_bytes <= path_datagram_bytes(core, node))
             return &outbox->datagrams[i].payload;
     if (outbox->count == OUTBOX_DATAGRAMS_MAX)
         datagram_outbox_flush(core);

@@ -1,4 +1,4 @@
-/* What this node knows about the other members, and how it sends them a message. */
+/* What this node knows about the other members. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,14 +7,10 @@
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/writes/commits.h"
 
 /* After a restart, how long previously known members have to respond before their slots are
  * reassigned. */
 #define START_HOLD_MS 10000
-
-/* Number of peers that are queried for a missing version. */
-#define QUERIED_MAX 8
 
 /* In a smaller cluster, one gossip flush already reaches most members directly. */
 #define RELAY_MEMBERS_MIN (2 * GOSSIP_FANOUT + 1)
@@ -93,34 +89,12 @@ boot_ms_t swim_hold_deadline(const struct core *core)
     return core->start_boot_ms + START_HOLD_MS;
 }
 
-/* After this many transmissions, every other one goes through other nodes. */
-#define DIRECT_SENDS_COUNT 2
-
-/* A member stays alive while any node reaches it, even if this node does not. Few nodes may reach
- * both, so a datagram tries as many as an indirect probe does. */
-size_t coordinator_next_hops(struct core *core, uint64_t target, uint32_t sends_count,
-                             struct bytes payload, uint64_t ret_hops[static HOPS_MAX])
+bool peer_lacks_streams(const struct core *core, uint64_t node)
 {
-    struct member_view relays[MEMBER_PICK_MAX];
-    const size_t wanted = payload.size_bytes <= DATAGRAM_BYTES_MAX ? HOPS_MAX : 1;
-    size_t count = sends_count >= DIRECT_SENDS_COUNT && sends_count % 2 == 0
-                       ? member_pick(core->members, wanted, target, NULL, NULL, relays)
-                       : 0;
-    ret_hops[0] = target;
-    for (size_t i = 0; i < count; i++)
-        ret_hops[i] = relays[i].node;
-    return count > 0 ? count : 1;
-}
-
-void send_to_node(struct core *core, uint64_t node, struct bytes payload)
-{
-    struct address address;
-    if (node == core->node || !swim_address(core, node, &address))
-        return;
-    if (payload.size_bytes <= DATAGRAM_BYTES_MAX)
-        effects_datagram(core->effects, node, &address, payload);
-    else
-        effects_stream(core->effects, node, &address, payload);
+    for (size_t i = 0; i < core->streamless_count; i++)
+        if (core->streamless[i] == node)
+            return true;
+    return false;
 }
 
 bool peer_lacks_state(const struct core *core, uint64_t node)
@@ -151,26 +125,6 @@ bool leaving_is_announced(const struct wire_member *record)
         if (is_leaving_taint(&record->taints[i]))
             return true;
     return false;
-}
-
-void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first)
-{
-    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
-    buf_auto_t packet = BUF_INIT;
-    size_t queried_count = 0;
-    wire_put_want(&packet, &want);
-    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
-    for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
-        struct member_view view;
-        struct address address;
-        member_at(core->members, i, &view);
-        if (view.self || view.node == first || view.status != MEMBER_ALIVE ||
-            !swim_address(core, view.node, &address))
-            continue;
-        effects_datagram(core->effects, view.node, &address,
-                         (struct bytes){packet.data, packet.size_bytes});
-        queried_count++;
-    }
 }
 
 bool relay_is_enabled(const struct core *core)

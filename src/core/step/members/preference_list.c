@@ -34,16 +34,34 @@ static uint64_t seed_of(const char *key, const char *companion_key)
     return hash64(key, strlen(key), 0);
 }
 
+static bool may_coordinate(const struct core *core, const struct member_view *view)
+{
+    return (view->self || is_live_status(view->status)) && !peer_lacks_streams(core, view->node);
+}
+
+/* If every live member lacks streams, none is a better coordinator than another. */
+static bool may_any_coordinate(const struct core *core)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (may_coordinate(core, &view))
+            return true;
+    }
+    return false;
+}
+
 struct preference_list coordinator_list(const struct core *core, const char *key,
                                         const char *companion_key)
 {
     struct preference_list list = {.count = 0};
     uint64_t scores[PREFERRED_MAX] = {0};
+    const bool has_choice = may_any_coordinate(core);
     const uint64_t seed = seed_of(key, companion_key);
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
-        if (!view.self && view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
+        if (has_choice ? !may_coordinate(core, &view) : !view.self && !is_live_status(view.status))
             continue;
         uint64_t score = hash64_pair(seed, view.node);
         size_t at = list.count;
@@ -60,6 +78,7 @@ struct preference_list coordinator_list(const struct core *core, const char *key
         }
     }
     ASSERT(list.count > 0);
+    list.preferred_count = list.count;
     return list;
 }
 
@@ -110,7 +129,7 @@ uint64_t coordinator_incumbent(const struct core *core, const char *key, const c
         member_at(core->members, i, &view);
         const uint64_t score = hash64_pair(seed, view.node);
         if (score >= best_score && is_live_status(view.status) &&
-            !has_just_arrived(core, view.node)) {
+            !peer_lacks_streams(core, view.node) && !has_just_arrived(core, view.node)) {
             node = view.node;
             best_score = score;
         }
@@ -146,6 +165,25 @@ void coordinator_members_changed(struct core *core, uint64_t arrived)
     core->commits->changes++;
     core->commits->changed_boot_ms = core->now.boot_ms;
     majority_expire_term(core);
+}
+
+void coordinator_status_changed(struct core *core, uint64_t node)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status = store_node_status_transient(core->store, node, &space);
+    const bool lacks = status != NULL && status->lacks_streams;
+    size_t at = 0;
+    while (at < core->streamless_count && core->streamless[at] != node)
+        at++;
+    if (lacks == (at < core->streamless_count))
+        return;
+    if (lacks) {
+        MEM_GROW(core->streamless, core->streamless_count, core->streamless_capacity);
+        core->streamless[core->streamless_count++] = node;
+    } else {
+        core->streamless[at] = core->streamless[--core->streamless_count];
+    }
+    coordinator_members_changed(core, lacks ? 0 : node);
 }
 
 /* How long after a membership change a key is fetched before it is written. This is 15 rounds of

@@ -11,6 +11,7 @@
 #include "model/object/status_register.h"
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/pod_objects.h"
 #include "src/core/step/records/records.h"
@@ -41,6 +42,7 @@ void records_publish_status(struct core *core)
         .problems_count = problems_publish(core, problems),
         .assignments_complete = core->assignments_complete,
         .lacks_state = core->lacks_state,
+        .lacks_streams = paths_lack_streams(core),
         .healing_paused = core->side.state == SIDE_MINORITY,
         .pressure = {(const uint8_t *)core->pressure, strlen(core->pressure)},
         .network_problem = {(const uint8_t *)core->network_problem, strlen(core->network_problem)},
@@ -166,7 +168,9 @@ static void mark(struct core *core, const struct store_change *change)
         else if (core->started)
             removals_object_changed(core, change->key);
     } else if (change->type == WIRE_MESSAGE_NODE_STATUS) {
-        swim_refresh_candidate(core, change->node_status->node);
+        const uint64_t node = change->node_status->node;
+        swim_refresh_candidate(core, node);
+        coordinator_status_changed(core, node);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "shoal/volume_moves.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/registers/binding_registers.h"
 #include "src/core/step/registers/registers.h"
@@ -41,6 +42,11 @@ static void send(void *context, uint64_t node, struct bytes payload)
     struct core *core = context;
     datagram_outbox_add(core, node, payload);
     core->outbox.is_urgent = true;
+}
+
+static void overdue(void *context, uint64_t node)
+{
+    path_doubt(context, node);
 }
 
 static uint64_t persist(void *context, struct bytes key, struct bytes payload)
@@ -228,6 +234,7 @@ static struct register_output output_of(struct core *core)
 {
     return (struct register_output){.context = core,
                                     .send = send,
+                                    .overdue = overdue,
                                     .persist = persist,
                                     .reply = reply,
                                     .roster_changed = roster_changed,

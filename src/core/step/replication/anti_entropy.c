@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 
 /* Maximum queries per round about nodes or generations that have records in the store but are
@@ -61,7 +62,8 @@ void rounds_sync_with(struct core *core, uint64_t node)
         wire_put_member_query(&digest, &(struct wire_member_query){.node = core->newer_generation});
     core->newer_generation = 0;
     clocks_put_query(core, &digest);
-    effects_datagram(core->effects, node, &address, (struct bytes){digest.data, digest.size_bytes});
+    path_send(core, node, &address, MEMBER_VIA_DATAGRAM,
+              (struct bytes){digest.data, digest.size_bytes});
     if (core->first_exchange_boot_ms == BOOT_MS_NEVER)
         core->first_exchange_boot_ms = core->now.boot_ms;
 }

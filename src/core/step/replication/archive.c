@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "shoal/durability.h"
 #include "shoal/set_aside.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"
@@ -32,8 +33,8 @@
 static void send_stream(struct core *core, uint64_t node, const struct address *address,
                         struct buf *payload)
 {
-    effects_stream(core->effects, node, address,
-                   (struct bytes){payload->data, payload->size_bytes});
+    path_send(core, node, address, MEMBER_VIA_STREAM,
+              (struct bytes){payload->data, payload->size_bytes});
     buf_fini(payload);
 }
 

@@ -2,6 +2,7 @@
  * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
 #include "base/bytes.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 
 /* A longer queue takes several flushes to send even once. */
@@ -20,9 +21,10 @@ void broadcast_piggyback(struct core *core, uint64_t node, struct buf *packet)
 {
     const size_t members_count = member_live_count(core->members);
     if (is_spared_backlog(core, node))
-        gossip_fill_system(core->gossip, packet, DATAGRAM_BYTES_MAX, members_count);
+        gossip_fill_system(core->gossip, packet, path_datagram_bytes(core, node), members_count);
     else
-        (void)gossip_fill(core->gossip, packet, DATAGRAM_BYTES_MAX, members_count, true);
+        (void)gossip_fill(core->gossip, packet, path_datagram_bytes(core, node), members_count,
+                          true);
 }
 
 static void put_hints(struct core *core, struct buf *packet, size_t members_count)
@@ -47,7 +49,7 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
     if (is_spared_backlog(core, target->node)) {
         gossip_fill_system(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count);
         if (packet.size_bytes > 0)
-            effects_datagram(core->effects, target->node, &address, bytes_of_buf(&packet));
+            path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
         return;
     }
     put_hints(core, &packet, members_count);
@@ -55,8 +57,8 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
         (void)gossip_fill(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count, false);
         if (packet.size_bytes == 0)
             break;
-        effects_datagram(core->effects, target->node, &address,
-                         (struct bytes){packet.data, packet.size_bytes});
+        path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM,
+                  (struct bytes){packet.data, packet.size_bytes});
         if (i == 0 && peer_lacks_state(core, target->node))
             break; /* Its link is needed for the transfer. */
         buf_clear(&packet);
@@ -91,8 +93,8 @@ void broadcast_flush(struct core *core)
             member_pick(core->members, GOSSIP_FANOUT, 0, takes_large_records, &update, targets);
         for (size_t i = 0; i < targets_count; i++) {
             struct address address = swim_address_of(&targets[i].record->address);
-            effects_stream(core->effects, targets[i].node, &address,
-                           (struct bytes){large.data, large.size_bytes});
+            path_send(core, targets[i].node, &address, MEMBER_VIA_STREAM,
+                      (struct bytes){large.data, large.size_bytes});
         }
         buf_clear(&large);
     }

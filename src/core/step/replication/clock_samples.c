@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */
@@ -147,7 +148,8 @@ void clocks_respond(struct core *core, uint64_t node, const struct address *addr
                                      .cluster_wall_ms = core->now.wall_ms,
                                      .trust = (uint8_t)core->clock.trust};
     wire_put_clock(&packet, &clock);
-    effects_datagram(core->effects, node, address, (struct bytes){packet.data, packet.size_bytes});
+    path_send(core, node, address, MEMBER_VIA_DATAGRAM,
+              (struct bytes){packet.data, packet.size_bytes});
 }
 
 /* Returns the entry for a new sample: the same peer's, a free one, or the oldest. */

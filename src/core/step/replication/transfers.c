@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 
 /* How long a page may take. A lost page costs only time, but one that is requested twice slows down
@@ -65,9 +66,9 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
     const enum store_transfer_state before = store_transfer_state(core->store);
     (void)store_anti_entropy(core->store, core->now, message, &datagram, &stream);
     if (datagram.size_bytes > 0)
-        effects_datagram(core->effects, node, address, bytes_of_buf(&datagram));
+        path_send(core, node, address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&datagram));
     if (stream.size_bytes > 0)
-        effects_stream(core->effects, node, address, bytes_of_buf(&stream));
+        path_send(core, node, address, MEMBER_VIA_STREAM, bytes_of_buf(&stream));
     const enum store_transfer_state after = store_transfer_state(core->store);
     if (after == before)
         return;
@@ -154,7 +155,7 @@ static void continue_transfer(struct core *core)
         buf_auto_t request = BUF_INIT;
         const struct address address = swim_address_of(&view.record->address);
         store_transfer_request(core->store, &request);
-        effects_stream(core->effects, view.node, &address, bytes_of_buf(&request));
+        path_send(core, view.node, &address, MEMBER_VIA_STREAM, bytes_of_buf(&request));
         transfer->waiting_boot_ms = core->now.boot_ms;
     } else if (core->now.boot_ms >= transfer->waiting_boot_ms + page_patience_ms(transfer)) {
         /* If the disk is at fault, ordinary exchanges keep the node as current as they can. */

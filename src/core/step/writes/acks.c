@@ -12,6 +12,7 @@
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
@@ -347,6 +348,8 @@ static void send_queries(struct core *core, struct ack *ack)
         datagram_outbox_add(
             core, view.node,
             (struct bytes){query.data + skipped_bytes, query.size_bytes - skipped_bytes});
+        if (ack->passes_count > 1 && holder == NULL)
+            path_doubt(core, view.node);
         ack->queried_up_to = view.node;
         budget--;
     }

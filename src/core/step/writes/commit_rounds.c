@@ -1,6 +1,7 @@
 /* The exchanges of messages of a coordinated write: whom the origin asks, and whose responses it
  * needs (proto/commits.md 3). */
 #include "base/state_table.h"
+#include "src/core/step/members/members.h"
 #include "src/core/step/writes/commits.h"
 
 /* How long a round waits for the nodes to agree on the coordinator. Nodes that cannot reach each
@@ -75,6 +76,8 @@ void commit_begin_round(struct core *core, struct commit *commit, enum commit_ph
 /* The round needs the response of `node` too, which may be 0. */
 static void require_incumbent(struct core *core, struct commit *commit, uint64_t node)
 {
+    if (peer_lacks_streams(core, node))
+        return; /* The responder has not yet learned that it has stopped coordinating. */
     coordinator_add_node(core, &commit->list, node);
     const unsigned int position = coordinator_position(&commit->list, node);
     if ((position & ~(commit->required | commit->answered | commit->waiting)) != 0)
@@ -87,7 +90,8 @@ static void require_incumbent(struct core *core, struct commit *commit, uint64_t
 void commit_begin_handover(struct core *core, struct commit *commit)
 {
     commit->fetched = true;
-    commit_begin_round(core, commit, COMMIT_FETCHING, POSITIONS_PREFERRED, true);
+    commit_begin_round(core, commit, COMMIT_FETCHING, (1u << commit->list.preferred_count) - 1,
+                       true);
     require_incumbent(core, commit,
                       coordinator_incumbent(core, commit->key, commit->companion_key));
     update_waiting(core, commit);

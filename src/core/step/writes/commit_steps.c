@@ -441,7 +441,8 @@ static void follow_members(struct core *core, struct commit *commit)
     commit->list = coordinator_list(core, commit->key, commit->companion_key);
     coordinator_add_voters(core, &commit->list);
     bool same_coordinator = memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes[0])) == 0;
-    bool same_list = memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes)) == 0;
+    bool same_list = before.preferred_count == commit->list.preferred_count &&
+                     memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes)) == 0;
     if (commit->phase == COMMIT_PROPOSING && !same_coordinator) {
         commit->lost_coordinator = true;
         if (commit->undecided_precedence < commit->proposal.record.precedence)

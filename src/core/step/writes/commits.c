@@ -14,6 +14,7 @@
 #include "base/utf8.h"
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/writes.h"
@@ -240,7 +241,6 @@ static void transmit(struct core *core, struct commit *commit)
 {
     struct wire_commit message = message_of(core, commit);
     buf_auto_t payload = BUF_INIT;
-    uint64_t hops[HOPS_MAX];
     bool follows_pages = false;
     for (size_t i = 0; i < commit->list.count; i++) {
         if ((commit->waiting & 1u << i) == 0)
@@ -252,10 +252,9 @@ static void transmit(struct core *core, struct commit *commit)
         const struct bytes bytes = {payload.data, payload.size_bytes};
         follows_pages |= bytes.size_bytes > DATAGRAM_BYTES_MAX &&
                          digests_should_spare(core, message.target, bytes.size_bytes);
-        for (size_t k =
-                 coordinator_next_hops(core, message.target, commit->sends_count, bytes, hops);
-             k > 0; k--)
-            datagram_outbox_add(core, hops[k - 1], bytes);
+        if (core->now.boot_ms >= commit->round_boot_ms + PATH_OVERDUE_MS)
+            path_doubt(core, message.target);
+        datagram_outbox_add(core, message.target, bytes);
     }
     const uint32_t doublings = is_impatient(core, commit) ? 0 : commit->sends_count;
     uint64_t delay_ms =
@@ -264,6 +263,15 @@ static void transmit(struct core *core, struct commit *commit)
         delay_ms *= STREAM_RESEND_FACTOR;
     commit->sends_count++;
     commit->send_boot_ms = core->now.boot_ms + delay_ms;
+}
+
+void commits_resend_to(struct core *core, uint64_t node)
+{
+    for (size_t i = 0; i < core->commits->count; i++) {
+        struct commit *commit = core->commits->items[i];
+        if ((commit->waiting & coordinator_position(&commit->list, node)) != 0)
+            commit->send_boot_ms = core->now.boot_ms;
+    }
 }
 
 void commits_take_result(struct core *core, const struct wire_commit_result *result)

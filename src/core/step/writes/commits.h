@@ -16,7 +16,6 @@
 /* Sets of positions in a preference list. */
 #define POSITION_COORDINATOR 1u
 #define POSITIONS_FIRST_TWO  3u
-#define POSITIONS_PREFERRED  ((1u << PREFERRED_MAX) - 1)
 /* How often one write can be proposed, each time to a new coordinator. */
 #define STAMPS_MAX 4
 
@@ -29,6 +28,7 @@ struct preferred {
 struct preference_list {
     struct preferred nodes[LISTED_MAX];
     size_t count;
+    size_t preferred_count; /* How many of them were chosen by the key. */
 };
 
 /* What differs between the proposals of one write. */
@@ -128,6 +128,8 @@ void commit_announce_here(struct core *core, const struct commit *commit);
 /* Handles CORE_FETCH. */
 void commits_fetch(struct core *core, const struct core_request *request);
 void commits_take_result(struct core *core, const struct wire_commit_result *result);
+/* Repeats at once the requests that wait for `node`. */
+void commits_resend_to(struct core *core, uint64_t node);
 /* Sends the reply that acknowledges a write, as soon as the write is decided. */
 void commits_reply(struct core *core, uint64_t request, enum error_code code, struct bytes payload,
                    const char *message);
@@ -184,11 +186,6 @@ void coordinator_add_node(const struct core *core, struct preference_list *list,
 void coordinator_add_voters(const struct core *core, struct preference_list *list);
 /* Returns the node's position as a bit, or 0 if it is not listed. */
 unsigned int coordinator_position(const struct preference_list *list, uint64_t node);
-#define HOPS_MAX 3
-/* Chooses the nodes to which `payload` for `target` goes after `sends_count` transmissions, and
- * returns their number. */
-size_t coordinator_next_hops(struct core *core, uint64_t target, uint32_t sends_count,
-                             struct bytes payload, uint64_t ret_hops[static HOPS_MAX]);
 /* `arrived` is the member that has become live or has restarted, or 0. */
 void coordinator_members_changed(struct core *core, uint64_t arrived);
 /* Notices that this process was paused or had to refute an accusation. */

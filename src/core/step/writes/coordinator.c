@@ -233,13 +233,8 @@ void coordinator_take(struct core *core, uint64_t sender, const struct wire_comm
         core->stats.messages_rejected++;
         return;
     }
-    if (commit->target != core->node) {
-        if (sender == commit->origin)
-            send_commit(core, commit);
-        return;
-    }
     /* A restart may have lost writes, so the origin has to fetch the key again. */
-    if (commit->target_generation != core->config.self.generation)
+    if (commit->target != core->node || commit->target_generation != core->config.self.generation)
         return;
     if (is_poll)
         take_poll(core, sender, commit);

@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/members/paths.h"
 #include "src/core/step/records/deletion_scope.h"
 #include "src/core/step/records/features.h"
 #include "src/core/step/records/pod_objects.h"
@@ -104,8 +105,8 @@ void request_stop_pod(struct core *core, const struct pod_search *pod,
         struct buf payload = BUF_INIT;
         buf_append(&payload, record.data, record.size_bytes);
         wire_put_evict(&payload, &evict);
-        effects_stream(core->effects, pod->node, &address,
-                       (struct bytes){payload.data, payload.size_bytes});
+        path_send(core, pod->node, &address, MEMBER_VIA_STREAM,
+                  (struct bytes){payload.data, payload.size_bytes});
         buf_fini(&payload);
     }
 }

@@ -176,6 +176,7 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
     case MEMBER_PERSIST:
         disk_write(host, item->node, item->payload);
         break;
+    case MEMBER_UNANSWERED:
     case MEMBER_FORGET:
         break;
     case MEMBER_LEAVE_DONE:

@@ -35,6 +35,9 @@ static void send(struct cluster *cluster, size_t from, const struct effect *effe
         to++;
     if (to == cluster->peers_count || cluster->cut[from][to])
         return;
+    if (stream ? peer->blocks_tcp || cluster->peers[to].blocks_tcp
+               : peer->blocks_udp || cluster->peers[to].blocks_udp)
+        return;
     MEM_GROW(cluster->packets, cluster->packets_count, cluster->packets_capacity);
     cluster->packets[cluster->packets_count++] = (struct packet){
         .due_ms = cluster->now_ms + 1,
@@ -198,6 +201,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.schema = peer->schema;
     config->objects_max = peer->objects_max;
     config->assignments_max = peer->assignments_max;
+    config->signer = peer->signer;
     config->safe_mode = peer->safe_mode;
     config->seed = index + 1;
     config->features = cluster->features;

@@ -37,12 +37,14 @@ struct peer {
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck, traces_messages;
-    uint64_t disk_extra_ms; /* Added to the duration of each commit. */
+    bool blocks_udp, blocks_tcp; /* In both directions. */
+    uint64_t disk_extra_ms;      /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
     struct trail_subject culprit;
     size_t objects_max;          /* Applies from the next start; 0 for the default. */
     size_t assignments_max;      /* Likewise. */
     uint16_t schema;             /* Likewise. */
+    struct signer signer;        /* Likewise. */
     bool has_gpu;                /* Applies from the next start. */
     bool cordoned;               /* Applies from the next start. */
     bool safe_mode;              /* Applies from the next start. */

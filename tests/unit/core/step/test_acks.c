@@ -411,7 +411,7 @@ static void run_while_it_counts(size_t peer, uint32_t known, uint64_t duration_m
 START_TEST(a_larger_member_count_from_a_peer_raises_the_majority)
 {
     start(3);
-    cluster_cut(&c, 0, 2, true);
+    c.peers[2].disk_stuck = true; /* It stays alive, but confirms nothing. */
     uint64_t request = apply(CORE_ACK_MAJORITY);
     run_while_it_counts(1, 4, 1900);
     ck_assert_ptr_null(cluster_response(&c, request));

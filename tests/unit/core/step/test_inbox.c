@@ -40,6 +40,22 @@ static void end(void)
     inbox_free(inbox);
 }
 
+START_TEST(a_datagram_on_a_stream_waits_in_its_class)
+{
+    buf_auto_t ping = BUF_INIT, packet = BUF_INIT;
+    wire_put_ping(&ping, &(struct wire_ping){.seq = 1});
+    wire_put_detour(
+        &packet, &(struct wire_detour){.origin = 2, .target = 3, .payload = bytes_of_buf(&ping)});
+    struct event event = {.kind = EVENT_STREAM, .node = 2, .payload = bytes_of_buf(&packet)}, taken;
+    ck_assert(inbox_takes_stream(&event) && inbox_defer(inbox, BUSY_MS, &event));
+    ck_assert(inbox_take(inbox, BUSY_MS, &taken));
+    ck_assert(taken.node == 2 && taken.kind == EVENT_STREAM);
+    event.by_token = true; /* The inbox would forget that the sender is not a member. */
+    ck_assert(!inbox_takes_stream(&event));
+    ck_assert(!inbox_takes_stream(&(struct event){.payload = bytes_of_buf(&ping)}));
+}
+END_TEST
+
 START_TEST(probes_leases_and_updates_take_turns)
 {
     for (uint64_t i = 1; i < 100; i++)
@@ -120,6 +136,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, probes_leases_and_updates_take_turns);
     tcase_add_test(tcase, a_flood_displaces_only_the_oldest_of_its_class);
+    tcase_add_test(tcase, a_datagram_on_a_stream_waits_in_its_class);
     tcase_add_test(tcase, stale_datagrams_are_dropped);
     tcase_add_loop_test(tcase, a_lasting_backlog_leaves_other_work_a_fifth_of_the_time, 0, 2);
     tcase_add_loop_test(tcase, precedence_needs_a_backlog_and_an_earlier_turn_of_the_controllers, 0,

@@ -455,7 +455,8 @@ START_TEST(a_forced_deletion_waits_only_briefly_for_a_pod_that_hangs)
 }
 END_TEST
 
-/* The third peer keeps the pod's node alive. In the second run, the link stays down. */
+/* The third peer keeps the pod's node alive. In the later runs, the link stays down. In the last,
+ * no stream reaches that node through a relay either. */
 START_TEST(a_deletion_that_does_not_reach_the_node_is_repeated_or_fails)
 {
     struct pods pods = {.count = 0};
@@ -464,10 +465,11 @@ START_TEST(a_deletion_that_does_not_reach_the_node_is_repeated_or_fails)
     cluster_cut(&c, via, host, true);
     const uint64_t request = delete_pod(via, pods.keys[0], 0);
     cluster_run(&c, 500);
-    cluster_cut(&c, via, host, _i == 1);
-    ck_assert_int_eq(await_reply(request, 21000), _i == 0 ? ERROR_NONE : ERROR_UNAVAILABLE);
+    cluster_cut(&c, via, host, _i > 0);
+    c.peers[host].blocks_tcp = _i == 2;
+    ck_assert_int_eq(await_reply(request, 21000), _i < 2 ? ERROR_NONE : ERROR_UNAVAILABLE);
     cluster_run(&c, 5000);
-    ck_assert_uint_eq(c.peers[host].pods_stopped, _i == 0);
+    ck_assert_uint_eq(c.peers[host].pods_stopped, _i < 2);
     cluster_fini(&c);
 }
 END_TEST
@@ -839,7 +841,7 @@ int main(void)
     tcase_add_test(tcase, a_forced_deletion_waits_only_briefly_for_a_pod_that_hangs);
     tcase_add_test(tcase, a_deletion_waits_for_an_agent_that_restarts);
     tcase_add_test(tcase, a_deletion_fails_if_the_node_is_lost_first);
-    tcase_add_loop_test(tcase, a_deletion_that_does_not_reach_the_node_is_repeated_or_fails, 0, 2);
+    tcase_add_loop_test(tcase, a_deletion_that_does_not_reach_the_node_is_repeated_or_fails, 0, 3);
     tcase_add_test(tcase, a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk);
     tcase_add_test(tcase, messages_are_traced_only_while_watched);
     tcase_add_test(tcase, round_trip_times_are_learned);

@@ -19,6 +19,8 @@ enum member_output_kind {
     MEMBER_SEND_DATAGRAM,
     /* Send `payload` as one stream message. `node` is 0 for a seed. */
     MEMBER_SEND_STREAM,
+    /* `node` has left two pings unanswered, so the path to it may be broken. */
+    MEMBER_UNANSWERED,
     /* Gossip the message in `payload` as a system update under (`key`, `variant`), with `node` as
      * its origin. Variant 0 replaces all variants of the key (gossip/gossip.h). */
     MEMBER_BROADCAST,

@@ -138,6 +138,8 @@ struct register_output {
     void *context;
     /* Sends one or more complete messages. */
     void (*send)(void *context, uint64_t node, struct bytes payload);
+    /* Reports that `node` has not responded within a round. May be NULL. */
+    void (*overdue)(void *context, uint64_t node);
     /* Writes a key, or deletes it if `payload` is empty. Returns an increasing sequence number,
      * which `registers_persisted` later confirms. */
     uint64_t (*persist)(void *context, struct bytes key, struct bytes payload);

@@ -1,0 +1,382 @@
+#include "src/core/step/members/paths.h"
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "src/core/step/members/detour.h"
+#include "src/core/step/members/members.h"
+
+/* Beyond this many peers, a new one replaces a random one. */
+#define TESTED_PEERS_MAX 256
+/* A round of probes lasts this long, or this many round trips if that is longer, so that the
+ * probes do not add to the queue of a peer that is only slow. */
+#define PATH_ROUND_MS     200
+#define PATH_ROUND_TRIPS  4
+#define PATH_ROUND_MS_MAX 5000
+/* A search takes this many rounds. Other rounds last as long as a whole search. */
+#define SEARCH_ROUNDS 6
+/* Few nodes may reach both ends, so a round tries as many relays as an indirect probe does. */
+#define TRIED_RELAYS_COUNT 3
+
+enum lane_state { LANE_UNTESTED, LANE_WORKS, LANE_BROKEN };
+
+/* The path for one size of payloads. */
+struct lane {
+    struct peer_path path;
+    enum lane_state state;
+    bool is_confirmed; /* In this round. */
+};
+
+struct tested_peer {
+    uint64_t node;
+    struct lane small, large; /* `large` always consists of streams. */
+    boot_ms_t round_boot_ms;  /* When the current round began. */
+    uint64_t round_ms;        /* 0 before the first round. */
+    uint32_t failed_rounds;   /* Consecutive rounds that have left a lane unconfirmed. */
+    /* Rounds that have begun since the last stream message from any member. */
+    uint32_t streamless_rounds;
+    bool is_doubted; /* Since the round began. */
+};
+
+struct paths {
+    struct tested_peer *peers;
+    size_t count, capacity;
+    uint64_t stream_peer; /* The member that sent the last stream message, or 0. */
+    bool lacks_streams;
+};
+
+static const struct peer_path direct_datagram = {.is_stream = false};
+static const struct peer_path direct_stream = {.is_stream = true};
+
+struct paths *paths_new(void)
+{
+    return MEM_NEW(struct paths);
+}
+
+void paths_free(struct paths *paths)
+{
+    mem_free(paths->peers);
+    mem_free(paths);
+}
+
+static struct tested_peer *find_tested(const struct paths *paths, uint64_t node)
+{
+    for (size_t i = 0; i < paths->count; i++)
+        if (paths->peers[i].node == node)
+            return &paths->peers[i];
+    return NULL;
+}
+
+static struct tested_peer *ensure_tested(struct core *core, uint64_t node)
+{
+    struct paths *paths = core->paths;
+    struct tested_peer *peer = find_tested(paths, node);
+    if (peer != NULL)
+        return peer;
+    if (paths->count == TESTED_PEERS_MAX) {
+        peer = &paths->peers[prng_below(&core->prng, paths->count)];
+    } else {
+        MEM_GROW(paths->peers, paths->count, paths->capacity);
+        peer = &paths->peers[paths->count++];
+    }
+    *peer = (struct tested_peer){
+        .node = node, .large.path = direct_stream, .round_boot_ms = core->now.boot_ms};
+    return peer;
+}
+
+static int path_cost(struct peer_path path)
+{
+    return 2 * (path.relay != 0) + path.is_stream;
+}
+
+static bool is_same_path(struct peer_path a, struct peer_path b)
+{
+    return a.relay == b.relay && a.is_stream == b.is_stream;
+}
+
+static bool has_direct_stream(const struct tested_peer *peer)
+{
+    return peer->large.state == LANE_WORKS && peer->large.path.relay == 0;
+}
+
+static uint64_t round_ms_for(uint64_t round_trip_ms)
+{
+    return min_u64(max_u64(PATH_ROUND_MS, PATH_ROUND_TRIPS * round_trip_ms), PATH_ROUND_MS_MAX);
+}
+
+/* ---- Sending */
+
+size_t path_datagram_bytes(const struct core *core, uint64_t node)
+{
+    const struct tested_peer *peer = find_tested(core->paths, node);
+    const bool is_relayed = peer != NULL && peer->small.path.relay != 0;
+    return DATAGRAM_BYTES_MAX - (is_relayed ? DETOUR_BYTES_MAX : 0);
+}
+
+void path_send(struct core *core, uint64_t node, const struct address *address, enum member_via via,
+               struct bytes payload)
+{
+    const struct tested_peer *peer = find_tested(core->paths, node);
+    const bool is_stream = via == MEMBER_VIA_STREAM || payload.size_bytes > DATAGRAM_BYTES_MAX;
+    const struct peer_path usual = is_stream ? direct_stream : direct_datagram;
+    const bool is_large = is_stream || payload.size_bytes > path_datagram_bytes(core, node);
+    const struct peer_path path = peer == NULL ? usual
+                                  : is_large   ? peer->large.path
+                                               : peer->small.path;
+    if (!is_same_path(path, usual))
+        detour_send(core, node, path, is_stream, payload);
+    else if (is_stream)
+        effects_stream(core->effects, node, address, payload);
+    else
+        effects_datagram(core->effects, node, address, payload);
+}
+
+static void send_over(struct core *core, uint64_t node, struct peer_path path,
+                      struct wire_path_probe probe)
+{
+    buf_auto_t payload = BUF_INIT;
+    if (!probe.is_response) {
+        probe.sent_ms = (uint32_t)core->now.boot_ms;
+        probe.relay = path.relay;
+        probe.is_stream = path.is_stream;
+    }
+    wire_put_path_probe(&payload, &probe);
+    detour_send(core, node, path, path.is_stream, bytes_of_buf(&payload));
+}
+
+/* Chooses random relays for `node`, and the peer that this node is most likely to reach. */
+static size_t choose_relays(struct core *core, uint64_t node,
+                            uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1])
+{
+    struct member_view views[MEMBER_PICK_MAX];
+    const uint64_t likely = core->paths->stream_peer;
+    const size_t picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, NULL, NULL, views);
+    size_t count = 0;
+    if (likely != node && member_is_live(core->members, likely))
+        ret_relays[count++] = likely;
+    for (size_t i = 0; i < picked; i++)
+        if (views[i].node != likely)
+            ret_relays[count++] = views[i].node;
+    return count;
+}
+
+/* ---- Evidence */
+
+void path_doubt(struct core *core, uint64_t node)
+{
+    if (node != core->node && member_is_live(core->members, node))
+        ensure_tested(core, node)->is_doubted = true;
+}
+
+/* A lane keeps its path until that fails or a cheaper one works. Returns true if it was broken. */
+static bool confirm_lane(struct lane *lane, struct peer_path path)
+{
+    const bool was_broken = lane->state == LANE_BROKEN;
+    if (was_broken || path_cost(path) < path_cost(lane->path) || is_same_path(path, lane->path))
+        *lane = (struct lane){.path = path, .state = LANE_WORKS, .is_confirmed = true};
+    return was_broken;
+}
+
+static void set_lacks_streams(struct core *core, bool lacks)
+{
+    if (core->paths->lacks_streams == lacks)
+        return;
+    core->paths->lacks_streams = lacks;
+    core->status_unpublished = true;
+    effects_trace(core->effects, "%s",
+                  lacks ? "no peer responds over TCP; other nodes will coordinate all writes"
+                        : "a peer responds over TCP again");
+}
+
+void path_stream_heard(struct core *core, uint64_t node)
+{
+    struct paths *paths = core->paths;
+    if (node == core->node || !member_is_live(core->members, node))
+        return;
+    paths->stream_peer = node;
+    for (size_t i = 0; i < paths->count; i++) {
+        if (paths->lacks_streams) /* The links have changed, so a new search may succeed. */
+            paths->peers[i].failed_rounds = 0;
+        paths->peers[i].streamless_rounds = 0;
+        if (paths->peers[i].node == node) /* A response may wait behind a long transfer. */
+            (void)confirm_lane(&paths->peers[i].large, direct_stream);
+    }
+    set_lacks_streams(core, false);
+}
+
+bool paths_lack_streams(const struct core *core)
+{
+    return core->paths->lacks_streams;
+}
+
+/* Links can work in one direction only, so the way back may differ from the probe's. */
+static void answer_probe(struct core *core, uint64_t node, const struct wire_path_probe *probe)
+{
+    const struct tested_peer *peer = find_tested(core->paths, node);
+    const struct peer_path back = {probe->relay, probe->is_stream};
+    const struct peer_path own =
+        peer != NULL && peer->small.state == LANE_WORKS ? peer->small.path : direct_datagram;
+    const struct wire_path_probe response = {.relay = back.relay,
+                                             .is_stream = back.is_stream,
+                                             .is_response = true,
+                                             .sent_ms = probe->sent_ms};
+    uint64_t relays[TRIED_RELAYS_COUNT + 1];
+    send_over(core, node, back, response);
+    if (back.is_stream)
+        return;
+    if (!is_same_path(own, back))
+        send_over(core, node, own, response);
+    if (!probe->is_unanswered || peer == NULL || peer->small.state != LANE_BROKEN)
+        return;
+    for (size_t i = choose_relays(core, node, relays); i > 0; i--)
+        send_over(core, node, (struct peer_path){.relay = relays[i - 1]}, response);
+}
+
+/* Until this node knows better, it guesses that the peer's detour works in both directions. */
+static void follow_peer(struct tested_peer *peer, struct peer_path path)
+{
+    if (peer->small.state != LANE_WORKS && path_cost(path) > 0)
+        peer->small.path = has_direct_stream(peer) ? direct_stream : path;
+    if (peer->large.state != LANE_WORKS && path.is_stream)
+        peer->large.path = path;
+}
+
+bool path_take_probe(struct core *core, uint64_t node, const struct wire_path_probe *probe)
+{
+    const struct peer_path path = {probe->relay, probe->is_stream};
+    struct tested_peer *peer = find_tested(core->paths, node);
+    struct member_view view;
+    if (!member_find(core->members, node, &view) || view.self || view.status == MEMBER_LEFT)
+        return false;
+    if (!probe->is_response) {
+        answer_probe(core, node, probe);
+        if (probe->is_repeated)
+            follow_peer(ensure_tested(core, node), path);
+        return false;
+    }
+    if (peer == NULL)
+        return false;
+    peer->round_ms =
+        max_u64(round_ms_for((uint32_t)core->now.boot_ms - probe->sent_ms), peer->round_ms * 3 / 4);
+    const bool has_small = confirm_lane(&peer->small, path) && path_cost(path) > 0;
+    const bool has_large = path.is_stream && confirm_lane(&peer->large, path) && path.relay != 0;
+    return has_small || has_large;
+}
+
+/* ---- Rounds */
+
+static bool is_reached(const struct tested_peer *peer)
+{
+    return peer->small.is_confirmed && peer->large.is_confirmed;
+}
+
+static bool is_reached_directly(const struct tested_peer *peer)
+{
+    return is_reached(peer) && path_cost(peer->small.path) == 0 && peer->large.path.relay == 0;
+}
+
+static void probe_relays(struct core *core, const struct tested_peer *peer,
+                         struct wire_path_probe probe)
+{
+    uint64_t relays[TRIED_RELAYS_COUNT + 1];
+    const size_t count = choose_relays(core, peer->node, relays);
+    for (size_t i = 0; i < count; i++) {
+        if (!peer->small.is_confirmed)
+            send_over(core, peer->node, (struct peer_path){relays[i], false}, probe);
+        if (peer->streamless_rounds > 1) /* Shows at which end streams fail. */
+            send_over(core, relays[i], direct_stream, (struct wire_path_probe){.relay = 0});
+    }
+    /* An overloaded peer can drop datagrams but not stream messages, so it gets only one more. */
+    if (count > 0 && !peer_lacks_streams(core, peer->node))
+        send_over(core, peer->node,
+                  (struct peer_path){relays[peer->failed_rounds % 2 == 1 ? 0 : count - 1], true},
+                  probe);
+}
+
+/* Gossip would not do, because a node that receives nothing suspects all of its targets. */
+static void send_own_status(struct core *core, const struct tested_peer *peer)
+{
+    struct wire_node_status space;
+    buf_auto_t payload = BUF_INIT;
+    wire_put_node_status(&payload, store_node_status_transient(core->store, core->node, &space));
+    detour_send(core, peer->node, peer->small.path, false, bytes_of_buf(&payload));
+}
+
+static void begin_path_round(struct core *core, struct tested_peer *peer, uint32_t rtt_us)
+{
+    const struct wire_path_probe probe = {
+        .is_repeated = peer->round_ms != 0 && !is_reached_directly(peer),
+        .is_unanswered = peer->small.state == LANE_BROKEN && peer->failed_rounds > 1};
+    send_over(core, peer->node, direct_datagram, probe);
+    send_over(core, peer->node, direct_stream, probe);
+    if (peer->small.path.relay != 0)
+        send_over(core, peer->node, peer->small.path, probe);
+    if (peer->large.path.relay != 0 && !is_same_path(peer->large.path, peer->small.path))
+        send_over(core, peer->node, peer->large.path, probe);
+    if (peer->failed_rounds > 0 && !has_direct_stream(peer))
+        probe_relays(core, peer, probe);
+    if (peer->small.state == LANE_BROKEN)
+        peer->small.path = direct_datagram;
+    if (peer->large.state == LANE_BROKEN)
+        peer->large.path = direct_stream;
+    if (peer_lacks_streams(core, core->node))
+        send_own_status(core, peer);
+    peer->small.is_confirmed = peer->large.is_confirmed = peer->is_doubted = false;
+    peer->streamless_rounds++;
+    peer->round_boot_ms = core->now.boot_ms;
+    if (peer->round_ms == 0)
+        peer->round_ms = round_ms_for(rtt_us / 1000);
+}
+
+/* Returns false if the peer needs no more rounds. */
+static bool end_path_round(struct core *core, struct tested_peer *peer, bool is_live)
+{
+    if ((is_reached_directly(peer) && !peer->is_doubted) || (!is_live && !peer->small.is_confirmed))
+        return false;
+    peer->failed_rounds = is_reached(peer) ? 0 : peer->failed_rounds + 1;
+    if (!peer->small.is_confirmed)
+        peer->small.state = LANE_BROKEN;
+    if (!peer->large.is_confirmed)
+        peer->large.state = LANE_BROKEN;
+    /* With a single peer, either end could be at fault. */
+    if (peer->streamless_rounds >= SEARCH_ROUNDS && member_live_count(core->members) > 2)
+        set_lacks_streams(core, true);
+    return true;
+}
+
+/* A peer that responds late has explained the doubts about it. */
+static boot_ms_t round_end_of(const struct tested_peer *peer)
+{
+    const bool is_only_slow = is_reached_directly(peer) && peer->round_ms > PATH_ROUND_MS;
+    const bool is_searching = (peer->is_doubted || !is_reached(peer)) && !is_only_slow &&
+                              peer->failed_rounds <= SEARCH_ROUNDS;
+    return peer->round_boot_ms +
+           min_u64(peer->round_ms * (is_searching ? 1 : SEARCH_ROUNDS), PATH_ROUND_MS_MAX);
+}
+
+void paths_settle(struct core *core)
+{
+    struct paths *paths = core->paths;
+    struct member_view views[MEMBER_PICK_MAX], view;
+    if (paths->lacks_streams && paths->count == 0 &&
+        member_pick(core->members, 1, 0, NULL, NULL, views) > 0)
+        path_doubt(core, views[0].node);
+    for (size_t i = paths->count; i-- > 0;) {
+        struct tested_peer *peer = &paths->peers[i];
+        if (core->now.boot_ms < round_end_of(peer))
+            continue;
+        if (member_find(core->members, peer->node, &view) &&
+            (peer->round_ms == 0 || end_path_round(core, peer, is_live_status(view.status))))
+            begin_path_round(core, peer, view.rtt_us);
+        else
+            *peer = paths->peers[--paths->count];
+    }
+}
+
+boot_ms_t paths_deadline(const struct core *core)
+{
+    boot_ms_t deadline = BOOT_MS_NEVER;
+    for (size_t i = 0; i < core->paths->count; i++)
+        deadline = min_u64(deadline, round_end_of(&core->paths->peers[i]));
+    return max_u64(deadline, core->now.boot_ms);
+}
