@@ -254,9 +254,10 @@ struct sim {
     struct effects effects;
     struct intern *shared; /* Deduplicated storage for the records of all nodes and disks. */
     uint32_t *side;        /* Each node's side of the partition. */
-    bool one_way;          /* Side 0 does not receive from side 1. */
-    bool partitioned;      /* False while a flapping partition is in its healed phase. */
-    uint32_t bridge;       /* The node that reaches all sides of the partition, or `SIM_NO_NODE`. */
+    struct sim_firewall *firewall; /* NULL outside checks/links.c. */
+    bool one_way;                  /* Side 0 does not receive from side 1. */
+    bool partitioned;              /* False while a flapping partition is in its healed phase. */
+    uint32_t bridge; /* The node that reaches all sides of the partition, or `SIM_NO_NODE`. */
     uint64_t flap_until_ms;
     uint32_t writes_left;
     uint32_t loss_ppm;
@@ -774,6 +775,10 @@ void phases_stop(struct sim *sim); /* Does nothing if the check is not running. 
 void phases_tick(struct sim *sim);
 /* Call it before the node's disk drops the writes that were not synced. */
 void phases_agent_killed(struct sim *sim, struct sim_node *node);
+
+/* ---- checks/links.c */
+/* Needs at least three nodes, all of them running. */
+void check_links(struct sim *sim, uint64_t rounds_count);
 
 /* ---- checks/quotas.c */
 void check_quotas(struct sim *sim);

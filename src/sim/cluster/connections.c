@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/sim/cluster/api_host.h"
+#include "src/sim/cluster/firewall.h"
 
 #define RETRANSMIT_MS 200
 /* Time until a node gives up on a peer that it cannot reach: while connecting, and later. */
@@ -233,6 +234,7 @@ static bool gets_through(const struct sim_connection *connection)
              server = connection->endpoints[SERVER].node->index;
     return connection->is_local ||
            (sim_reaches(sim, client, server) && sim_reaches(sim, server, client) &&
+            firewall_lets_connect(sim, client, server) &&
             !prng_chance_ppm(&sim->api_prng, sim->loss_ppm));
 }
 

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "src/sim/cluster/firewall.h"
 #include "src/sim/sim_internal.h"
 
 #define LATENCY_MIN_MS 0
@@ -151,7 +152,7 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
     sim->result->datagram_bytes += effect->payload.size_bytes;
     bool lost = prng_chance_ppm(&sim->prng, sim->loss_ppm);
     bool twice = prng_chance_ppm(&sim->prng, sim->mix.duplicate_ppm);
-    if (lost || !sim_reaches(sim, from, to))
+    if (lost || !sim_reaches(sim, from, to) || !firewall_passes_datagram(sim, from, to))
         return;
     if (sim->nodes[to].core == NULL) { /* No agent runs, so the host reports a closed port. */
         if (sim_reaches(sim, to, from)) {
@@ -176,7 +177,8 @@ void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect
     uint32_t to = node_at(sim, &effect->address);
     sim->result->streams++;
     sim->result->stream_bytes += effect->payload.size_bytes;
-    bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from);
+    bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from) &&
+                firewall_passes_stream(sim, from, to);
     const uint8_t key_id = key_of(&sim->nodes[from], effect);
     if (both && sim->nodes[to].core != NULL && sim_has_key(&sim->nodes[to], key_id) &&
         !is_misdirected(sim, to, effect)) {
@@ -206,7 +208,8 @@ void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effe
     if (effect->node == 0)
         return;
     uint32_t to = node_at(sim, &effect->address);
-    bool both = sim_reaches(sim, node->index, to) && sim_reaches(sim, to, node->index);
+    bool both = sim_reaches(sim, node->index, to) && sim_reaches(sim, to, node->index) &&
+                firewall_lets_connect(sim, node->index, to);
     if (both && sim->nodes[to].core != NULL && sim->nodes[to].node_id == effect->node)
         node->watched = to;
     else

@@ -374,7 +374,10 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         return;
     case SIM_STREAM:
         out.kind = EVENT_STREAM;
-        break;
+        if (!inbox_takes_stream(&out))
+            break;
+        receive_datagram(sim, node, &out);
+        return;
     case SIM_STREAM_FAILED:
         out.kind = EVENT_STREAM_FAILED;
         out.node = event->number;

@@ -210,6 +210,13 @@ static void read_absences(struct reader *reader)
         report_error(reader, "'absences' needs at least %d nodes", ABSENCES_NODES_MIN);
 }
 
+static void read_links(struct reader *reader)
+{
+    reader->statement->count = take_count(reader, "a number of rounds", 1000);
+    if (reader->script->nodes < 3)
+        report_error(reader, "'links' needs at least 3 nodes");
+}
+
 static void read_turnover(struct reader *reader)
 {
     reader->statement->count = take_count(reader, "a number of rounds", 1000);
@@ -332,6 +339,7 @@ static const struct {
     {"heal", SCRIPT_HEAL, read_nothing},
     {"loss", SCRIPT_LOSS, read_loss},
     {"absences", SCRIPT_ABSENCES, read_absences},
+    {"links", SCRIPT_LINKS, read_links},
     {"turnover", SCRIPT_TURNOVER, read_turnover},
     {"joins", SCRIPT_JOINS, read_joins},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},
