@@ -35,6 +35,12 @@ static bool is_unresponsive(const struct member_table *table, const struct peer 
            table->now_ms - peer->unanswered_ms >= UNRESPONSIVE_MS;
 }
 
+bool member_is_unheard(const struct member_table *table)
+{
+    return roster_live_count(&table->roster) > 1 && table->unanswered_count >= UNRESPONSIVE_PINGS &&
+           table->now_ms - table->unanswered_ms >= UNRESPONSIVE_MS;
+}
+
 /* Handles a sign of life. `responded` means that the member acknowledged a ping, so both directions
  * work. */
 static void note_alive(struct member_table *table, uint32_t slot, bool responded,
@@ -43,7 +49,7 @@ static void note_alive(struct member_table *table, uint32_t slot, bool responded
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
     if (responded)
-        entry->peer->unanswered_count = 0;
+        entry->peer->unanswered_count = table->unanswered_count = 0;
     if ((entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT) &&
         is_unresponsive(table, entry->peer))
         return;

@@ -75,6 +75,8 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
     inquiry->ping_sent_ms = table->now_ms;
     inquiry->ping_sent_sub_us = table->now_sub_us;
     inquiry->ping_view = ping.view;
+    if (inquiry->kind != INQUIRY_CONTACT && table->unanswered_count++ == 0)
+        table->unanswered_ms = table->now_ms;
     if (entry_peer(entry)->unanswered_count++ == 0)
         entry->peer->unanswered_ms = table->now_ms;
     send_to(table, inquiry->slot, via, buf, true, output);

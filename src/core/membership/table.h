@@ -150,6 +150,9 @@ struct member_table {
     protocol_ms_t seed_due_ms;
     uint32_t seed_tries_count;
     protocol_ms_t heal_due_ms, eager_due_ms;
+    /* Pings to live members since the last ack from any member, and when the first was sent. */
+    uint32_t unanswered_count;
+    protocol_ms_t unanswered_ms;
     protocol_ms_t death_ms; /* When a member was last declared dead. */
     uint32_t heal_count;
     size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */

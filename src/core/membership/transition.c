@@ -136,6 +136,8 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
         inquiry_become(table, inquiry, INQUIRY_DEAD);
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
     emit_changed(table, entry, status_old, change, output);
+    if (roster_live_count(&table->roster) <= 1)
+        table->unanswered_count = 0;
     table->death_ms = table->now_ms;
     /* If this node can send but not receive, its peers need some silence to detect that. */
     table->eager_due_ms = table->now_ms + EAGER_PAUSE_PERIODS * table->timing.period_ms;

@@ -15,12 +15,12 @@ bool side_is_minority(const struct core *core)
            (member_live_count(core->members) - stats.suspect_count) * 2 < core->expected_count;
 }
 
-static void enter_side(struct core *core, enum side_state state)
+static void enter_side(struct core *core, enum side_state state, size_t reachable_count)
 {
     core->side.state = state;
     core->side.since_boot_ms = core->now.boot_ms;
-    effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s",
-                  core->candidates_count, core->expected_count,
+    effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s", reachable_count,
+                  core->expected_count,
                   state == SIDE_MINORITY ? "is limited to Deployments" : "resumes");
     if (state == SIDE_MINORITY)
         effects_mark_warning(core->effects);
@@ -29,15 +29,17 @@ static void enter_side(struct core *core, enum side_state state)
 static void follow_members(struct core *core)
 {
     struct side *side = &core->side;
-    if (core->candidates_count * 2 < core->expected_count) {
+    /* A node that can only receive is slow to declare its peers dead. */
+    const size_t count = member_is_unheard(core->members) ? 1 : core->candidates_count;
+    if (count * 2 < core->expected_count) {
         if (side->state != SIDE_MINORITY)
-            enter_side(core, SIDE_MINORITY);
+            enter_side(core, SIDE_MINORITY, count);
     } else if (core->expected_count == 1) {
         side->state = SIDE_MAJORITY;
         side->lacks_assignments = false;
     } else if (side->state == SIDE_MINORITY ||
                (side->lacks_assignments && core->candidates_count > 1)) {
-        enter_side(core, SIDE_RETURNING);
+        enter_side(core, SIDE_RETURNING, count);
         side->lacks_assignments = false;
     } else if (core->now.boot_ms >= side->since_boot_ms + RETURN_MS) {
         side->state = SIDE_MAJORITY;
@@ -51,7 +53,7 @@ void side_settle(struct core *core)
     if (!swim_may_heal(core) || !member_find(core->members, core->node, &self))
         return;
     /* A rebuild is O(members), so it is skipped while there are clearly enough live nodes. */
-    if (side->was_minority || side->lacks_assignments ||
+    if (side->was_minority || side->lacks_assignments || member_is_unheard(core->members) ||
         member_live_count(core->members) * 2 < member_count(core->members)) {
         swim_refresh_candidates(core);
         follow_members(core);

@@ -231,6 +231,21 @@ START_TEST(a_lost_switch_starts_and_stops_nothing)
 }
 END_TEST
 
+START_TEST(a_node_that_cannot_send_repeats_no_job)
+{
+    const size_t count = (size_t)_i;
+    start(count);
+    apply_job((int)count, false, TOLERATES(7) SMALL);
+    const uint64_t started_count = c.peers[0].pods_started;
+    for (size_t i = 1; i < count; i++)
+        c.cut[0][i] = true;
+    run_s(70);
+    isolate(0, false);
+    run_s(10);
+    ck_assert_uint_eq(c.peers[0].pods_started, started_count);
+}
+END_TEST
+
 START_TEST(the_survivors_of_a_mass_failure_heal_only_deployments)
 {
     const size_t count = 3 + 2 * (size_t)_i, lost_count = count / 2 + 1;
@@ -469,6 +484,7 @@ int main(void)
                         5);
     tcase_add_test(tcase, a_spare_that_may_not_preempt_yet_blocks_no_other_spare);
     tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
+    tcase_add_loop_test(tcase, a_node_that_cannot_send_repeats_no_job, 3, 9);
     tcase_add_loop_test(tcase, the_survivors_of_a_mass_failure_heal_only_deployments, 0, 2);
     tcase_add_test(tcase, a_wait_starts_again_with_the_majority);
     tcase_add_test(tcase, a_run_that_is_due_during_an_outage_starts_once);

@@ -197,6 +197,8 @@ bool member_is_superseded(const struct member_table *table, uint64_t node);
  * member of each name is not shadowed. Live members come first, and among them the one that started
  * first. Members that left come last. Among members that are down, the newest comes first. */
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
+/* Returns true if peers count as live, but none has responded to this node for a while. O(1). */
+bool member_is_unheard(const struct member_table *table);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 
