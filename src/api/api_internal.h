@@ -91,7 +91,7 @@ struct api {
     struct lost_pods *lost_pods; /* NULL if there are none; see pods/lost_pods.h. */
     /* For auth/trust.h. By namespace: the key of a workload with root access, or "". */
     json_t *root_workloads;
-    json_t *referenced; /* The results of `references_find`; NULL until needed. */
+    json_t *referenced; /* A cache of auth/references.c; NULL until needed. */
     boot_ms_t trust_survey_boot_ms;
     struct rbac_index *rbac;                           /* See auth/rbac_index.h. */
     struct missing_version *early_pods, *deleted_pods; /* See pods/missing_versions.h. */

@@ -14,6 +14,7 @@
 #include "src/api/auth/oidc_users.h"
 #include "src/api/auth/rbac.h"
 #include "src/api/auth/rbac_index.h"
+#include "src/api/auth/trust.h"
 #include "src/api/calls/call.h"
 #include "src/api/request/pending.h"
 
@@ -334,6 +335,12 @@ void oidc_put(struct api_request *request)
         return;
     }
     model_json_write(settings, &body);
+    if (!trust_allows_provider(request, bytes_of_buf(&body)))
+        return;
+    if (trust_is_pending(request)) {
+        trust_store(request);
+        return;
+    }
     request->api->oidc->is_current = false; /* Fetches again even if nothing changes. */
     pending_submit(request,
                    &(struct core_request){.verb = CORE_APPLY,

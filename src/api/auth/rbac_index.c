@@ -332,6 +332,8 @@ static struct rbac_entry *rbac_role_find(struct api *api, const char *key)
     entry->role =
         (struct rbac_role){role.level, rule_set_new(role.rules),
                            role.level >= ACCESS_EDIT ? RULES_WRITE : rules_power_of(role.rules)};
+    if (role.level == ACCESS_NOBODY && json_array_size(role.rules) == 0)
+        entry->role.power = RULES_GRANT; /* Like a missing role. */
     return entry;
 }
 
@@ -405,11 +407,12 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
     return false;
 }
 
-/* A role that is missing may yet be created. */
+/* A missing role gives nothing, or deleting that of a grant would make its namespace trusted.
+ * Creating a ClusterRole checks its bindings again. */
 static enum rules_power rbac_bound_power(struct api *api, struct rbac_entry *binding)
 {
     const struct rbac_entry *role = rbac_bound_role(api, binding);
-    return role != NULL ? role->role.power : RULES_READ;
+    return role != NULL ? role->role.power : RULES_GRANT;
 }
 
 static bool rbac_is_grant(struct api *api, struct rbac_entry *binding)

@@ -1,7 +1,5 @@
 #include "src/api/auth/references.h"
 
-#include <arpa/inet.h>
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,35 +8,36 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
+#include "model/decode/gateway.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
-#include "service/service.h"
 #include "src/api/api_internal.h"
+#include "src/api/auth/oidc.h"
 
-static void find_named(struct api *api, struct bytes value, struct buf *found)
+static void find_named(struct bytes value, struct buf *found)
 {
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
     if (slice_text(slice_member(value, "namespace"), name, sizeof(name)))
         buf_append_text(found, name);
 }
 
-/* Recognizes a Service by its cluster IP, or as NAME.NAMESPACE.svc with any domain. */
-static void find_in_url(struct api *api, struct bytes value, struct buf *found)
+static void find_service(struct bytes value, struct buf *found)
+{
+    json_auto_t *service = slice_parse(value);
+    const char *name = field_text(service, "name");
+    if (json_is_object(service)) /* An invalid name must not hide the namespace. */
+        buf_printf(found, "%.63s.%s.svc:%d",
+                   name[0] != '\0' && strpbrk(name, ".:") == NULL ? name : "-",
+                   field_text(service, "namespace"), (int)field_number(service, "port", 443));
+}
+
+static void find_in_url(struct bytes value, struct buf *found)
 {
     json_auto_t *url = slice_parse(value);
-    char host[256], name[MODEL_NAMESPACE_CHARS_MAX + 1], zone[5];
-    struct in_addr ip;
-    if (sscanf(json_text(url), "%*[a-z]://%255[^:/]", host) != 1)
-        return;
-    for (char *c = host; *c != '\0'; c++)
-        *c = (char)tolower((unsigned char)*c);
-    const struct service *service =
-        inet_pton(AF_INET, host, &ip) == 1
-            ? services_at(core_services(api->host.core), ntohl(ip.s_addr))
-            : NULL;
-    if (service != NULL)
-        buf_append_text(found, service->namespace_name);
-    else if (sscanf(host, "%*[^.].%63[^.].%4[^.]", name, zone) == 2 && string_equal(zone, "svc"))
-        buf_append_text(found, name);
+    char host[256], port[6];
+    TEXT_COPY(port, string_has_prefix(json_text(url), "http:") ? "80" : "443");
+    if (sscanf(json_text(url), "%*[a-z]://%255[^:/]:%5[0-9]", host, port) >= 1)
+        buf_printf(found, "%s:%s", host, port);
 }
 
 #define WHY_WEBHOOK       "its webhook receives the objects of other namespaces"
@@ -53,19 +52,19 @@ static void find_in_url(struct api *api, struct bytes value, struct buf *found)
 const struct reference references[] = {
     /* The cluster acts on the word of the namespace. */
     {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.service", REFERENCE_TRUST,
-     WHY_WEBHOOK, find_named},
+     WHY_WEBHOOK, find_service},
     {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.url", REFERENCE_TRUST,
      WHY_WEBHOOK, find_in_url},
     {&model_kind_validatingwebhookconfiguration, "webhooks.clientConfig.service", REFERENCE_TRUST,
-     WHY_WEBHOOK, find_named},
+     WHY_WEBHOOK, find_service},
     {&model_kind_validatingwebhookconfiguration, "webhooks.clientConfig.url", REFERENCE_TRUST,
      WHY_WEBHOOK, find_in_url},
     {&model_kind_customresourcedefinition, "spec.conversion.webhook.clientConfig.service",
-     REFERENCE_TRUST, WHY_WEBHOOK, find_named},
+     REFERENCE_TRUST, WHY_WEBHOOK, find_service},
     {&model_kind_customresourcedefinition, "spec.conversion.webhook.clientConfig.url",
      REFERENCE_TRUST, WHY_WEBHOOK, find_in_url},
     {&model_kind_apiservice, "spec.service", REFERENCE_TRUST,
-     "its Service receives the API requests of all users", find_named},
+     "its Service receives the API requests of all users", find_service},
     {&model_kind_validatingadmissionpolicybinding, "spec.paramRef", REFERENCE_TRUST,
      "its parameters decide what the cluster admits", find_named},
     {&model_kind_acmeissuer, "spec.server", REFERENCE_TRUST, WHY_ISSUER, find_in_url},
@@ -75,6 +74,8 @@ const struct reference references[] = {
      "kube-system runs the builds of the cluster (references.c)", NULL},
     {&model_kind_acmeissuer, "spec.dns01.secretName", REFERENCE_TRUST,
      "the Secret is in kube-system (references.c)", NULL},
+    {&model_kind_ingress, "spec.rules.host", REFERENCE_TRUST,
+     "the cluster calls that host (servers.c)", NULL},
     /* The namespace can act on the cluster. */
     {&model_kind_clusterrolebinding, "subjects", REFERENCE_TRUST,
      "accounts get rights everywhere (bindings.c)", NULL},
@@ -188,6 +189,10 @@ const struct reference references[] = {
 };
 const size_t references_count = ARRAY_LENGTH(references);
 
+/* The settings of single sign-on have no kind. */
+static const struct reference provider_reference = {
+    NULL, "issuerURL", REFERENCE_TRUST, "its server can sign in as any user", find_in_url};
+
 /* Follows `*path` to its end, or to the first list. */
 static struct bytes follow_reference(struct bytes value, const char **path)
 {
@@ -202,8 +207,8 @@ static struct bytes follow_reference(struct bytes value, const char **path)
 }
 
 /* The row's path may lead through one list. */
-static void add_referenced(struct api *api, const struct reference *row, struct bytes body,
-                           const char *text, json_t *names)
+static void add_referenced(const struct reference *row, struct bytes body, const char *text,
+                           json_t *names)
 {
     const char *path = row->path;
     const struct bytes value = follow_reference(body, &path);
@@ -212,43 +217,67 @@ static void add_referenced(struct api *api, const struct reference *row, struct 
             slice_first((struct bytes){value.data + at, value.size_bytes - at});
         const char *rest = path;
         buf_auto_t name = BUF_INIT;
-        row->find(api, follow_reference(item, &rest), &name);
+        row->find(follow_reference(item, &rest), &name);
         if (name.size_bytes > 0)
             json_object_set_new(names, buf_text(&name), json_string(text));
         at += item.size_bytes + 1;
     }
 }
 
-json_t *references_of(struct api *api, const struct model_kind_info *kind, struct bytes body)
+/* Maps the targets of all stored objects to their keys. Who serves them changes more often. */
+static json_t *stored_targets(struct api *api)
 {
-    json_t *names = json_object();
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (api->referenced != NULL)
+        return api->referenced;
+    api->referenced = json_object();
+    for (const struct reference *row = references; row < references + references_count; row++)
+        if (row->find != NULL)
+            CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(row->kind, "", prefix))
+                add_referenced(row, object->body, object->key, api->referenced);
+    const struct store_object *provider = core_get(api->host.core, OIDC_KEY);
+    if (provider != NULL)
+        add_referenced(&provider_reference, provider->body, OIDC_KEY, api->referenced);
+    return api->referenced;
+}
+
+json_t *references_of(struct api *api, const struct model_key *key, struct bytes body)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct model_kind_info *kind = model_kind_info(key->kind);
+    json_auto_t *targets = json_object();
     for (size_t i = 0; i < references_count; i++)
         if (references[i].kind == kind && references[i].find != NULL)
-            add_referenced(api, &references[i], body, references[i].reason, names);
-    return names;
+            add_referenced(&references[i], body, references[i].reason, targets);
+    if ((kind == &model_kind_ingress ||
+         model_gateway_kind_of(model_key_format(key, text)) < MODEL_GATEWAY_KINDS_COUNT) &&
+        servers_are_claimed(stored_targets(api), body))
+        json_object_set_new(targets, key->namespace_name,
+                            json_string("the cluster relies on a server at one of its hosts"));
+    return servers_resolve(api, targets);
+}
+
+json_t *references_of_provider(struct api *api, struct bytes settings)
+{
+    json_auto_t *targets = json_object();
+    add_referenced(&provider_reference, settings, provider_reference.reason, targets);
+    return servers_resolve(api, targets);
 }
 
 const char *references_find(struct api *api, const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (string_equal(namespace_name, REFERENCES_SYSTEM_NAMESPACE))
         return "namespaces//" REFERENCES_SYSTEM_NAMESPACE;
-    if (api->referenced == NULL) {
-        api->referenced = json_object();
-        for (const struct reference *row = references; row < references + references_count; row++)
-            if (row->find != NULL)
-                CORE_OBJECTS_FOREACH (object, api->host.core,
-                                      model_key_prefix(row->kind, "", prefix))
-                    add_referenced(api, row, object->body, object->key, api->referenced);
-    }
-    const json_t *key = json_object_get(api->referenced, namespace_name);
+    json_auto_t *names = servers_resolve(api, stored_targets(api));
+    const json_t *key = json_object_get(names, namespace_name); /* The targets hold it too. */
     return key != NULL ? json_text(key) : NULL;
 }
 
 void references_on_change(struct api *api, struct bytes key)
 {
     for (size_t i = 0; i < references_count && api->referenced != NULL; i++)
-        if (references[i].find != NULL && bytes_have_prefix(key, references[i].kind->plural)) {
+        if (references[i].find != NULL && (bytes_have_prefix(key, references[i].kind->plural) ||
+                                           bytes_equal_string(key, OIDC_KEY))) {
             json_decref(api->referenced);
             api->referenced = NULL;
         }

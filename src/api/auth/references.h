@@ -20,18 +20,26 @@ struct reference {
     const char *path;
     enum reference_effect effect;
     const char *reason;
-    /* Adds the namespace that a value of the field names to `found`. A row with REFERENCE_TRUST has
+    /* Appends the target of a value: a namespace, or HOST:PORT. A row with REFERENCE_TRUST has
      * this function, or its reason names the file that enforces it. */
-    void (*find)(struct api *api, struct bytes value, struct buf *found);
+    void (*find)(struct bytes value, struct buf *found);
 };
 extern const struct reference references[];
 extern const size_t references_count;
 
 /* Returns a new map from the namespaces that a canonical object needs to be trusted, to why. */
-json_t *references_of(struct api *api, const struct model_kind_info *kind, struct bytes body);
+json_t *references_of(struct api *api, const struct model_key *key, struct bytes body);
+/* The same for the settings of the identity provider. */
+json_t *references_of_provider(struct api *api, struct bytes settings);
 /* Returns the key of an object through which the cluster relies on the namespace, or NULL. It is
  * valid until an object changes. */
 const char *references_find(struct api *api, const char *namespace_name);
 void references_on_change(struct api *api, struct bytes key);
+
+/* ---- servers.c. The keys of `targets` are results of `find`. */
+/* Returns a new map from the namespaces behind the targets to the same values. */
+json_t *servers_resolve(struct api *api, json_t *targets);
+/* Returns true if an Ingress, a Gateway or a route names the host of a target. */
+bool servers_are_claimed(json_t *targets, struct bytes body);
 
 #endif

@@ -74,7 +74,9 @@ enum model_excess trust_excess(struct api *api, const char *namespace_name, stru
 /* Returns true if host ports are the only excess, and adds those that are missing to a set. */
 bool trust_lacks_only_ports(struct api *api, const char *namespace_name, struct bytes body,
                             json_t *ports);
-/* Records that set, and the ports that are granted already, in the parsed Namespace. */
+/* Returns true if the port was granted on first use. */
+bool trust_has_host_port(struct api *api, const char *namespace_name, uint16_t port);
+/* Records a set of ports, and the ports that are granted already, in the parsed Namespace. */
 void trust_annotate_ports(struct api *api, const char *namespace_name, json_t *ports, json_t *json);
 /* Returns true, and appends the command, if grants would remove the object's excess. */
 bool trust_suggest_grant(struct api *api, const char *namespace_name, struct bytes body,
@@ -98,6 +100,8 @@ bool trust_allows_pods(struct api_request *request, const struct model_object *o
 /* Checks the namespaces that the cluster would rely on (references.h). */
 bool trust_allows_references(struct api_request *request, const struct model_object *object,
                              struct bytes before);
+/* The same for the settings of the identity provider. */
+bool trust_allows_provider(struct api_request *request, struct bytes settings);
 /* Checks that `object` may make the namespace trusted, for the given reason. */
 bool trust_allows_privilege(struct api_request *request, const char *namespace_name,
                             const struct model_object *object, const char *reason);

@@ -170,11 +170,11 @@ void trust_survey_tick(struct api *api)
 
 /* ---- The checks */
 
-bool trust_allows_privilege(struct api_request *request, const char *namespace_name,
-                            const struct model_object *object, const char *reason)
+static bool admit_privilege(struct api_request *request, const char *namespace_name,
+                            const char *plural, const struct model_object *object,
+                            const char *reason)
 {
     struct api *api = request->api;
-    const char *plural = model_kind_info(object->key.kind)->plural;
     buf_auto_t who = BUF_INIT;
     const bool is_granted = trust_is_granted(api, namespace_name);
     if (!is_granted && !access_is_owner(&request->user)) {
@@ -198,12 +198,28 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
     return true;
 }
 
+bool trust_allows_privilege(struct api_request *request, const char *namespace_name,
+                            const struct model_object *object, const char *reason)
+{
+    return admit_privilege(request, namespace_name, model_kind_info(object->key.kind)->plural,
+                           object, reason);
+}
+
+bool trust_allows_provider(struct api_request *request, struct bytes settings)
+{
+    const struct model_object provider = {.key.name = "oidc"};
+    json_auto_t *names = references_of_provider(request->api, settings);
+    JSON_OBJECT_FOREACH (name, reason, names)
+        if (!admit_privilege(request, name, "identity provider", &provider, json_text(reason)))
+            return false;
+    return true;
+}
+
 bool trust_allows_references(struct api_request *request, const struct model_object *object,
                              struct bytes before)
 {
-    const struct model_kind_info *kind = model_kind_info(object->key.kind);
-    json_auto_t *had = references_of(request->api, kind, before);
-    json_auto_t *has = references_of(request->api, kind, model_object_body(object));
+    json_auto_t *had = references_of(request->api, &object->key, before);
+    json_auto_t *has = references_of(request->api, &object->key, model_object_body(object));
     buf_auto_t who = BUF_INIT;
     JSON_OBJECT_FOREACH (name, reason, has) {
         if (json_object_get(had, name) == NULL)

@@ -38,6 +38,14 @@ static json_t *granted_ports(struct api *api, const char *namespace_name)
     return ports;
 }
 
+bool trust_has_host_port(struct api *api, const char *namespace_name, uint16_t port)
+{
+    char name[8];
+    json_auto_t *ports = granted_ports(api, namespace_name);
+    TEXT_FORMAT(name, "%u", port);
+    return json_object_get(ports, name) != NULL;
+}
+
 struct grant_search {
     struct api *api;
     const char *namespace_name;

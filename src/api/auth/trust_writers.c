@@ -95,7 +95,9 @@ bool trust_find_earlier_writer(struct api *api, const char *namespace_name,
     JSON_ARRAY_FOREACH (subject, subjects)
         json_object_set_new(named, subject_read(subject, object->key.namespace_name, &name).name,
                             json_true());
-    if (trust_find_own_privilege(api, namespace_name) == NULL) /* Or they are trusted already. */
+    /* With a privilege, its accounts are trusted already. But a token may date from a grant. */
+    if (trust_of(api, namespace_name).usage == USED_BY_TOKENS ||
+        trust_find_own_privilege(api, namespace_name) == NULL)
         rbac_index_each_writer(api, namespace_name, find_earlier_account, &search);
     trust_each_workload(api, namespace_name, find_author, &search);
     return who->size_bytes > 0;

@@ -82,7 +82,11 @@ static bool wide_group_admits(struct api_request *request, const struct model_ob
     trust_require_majority(request);
     CORE_OBJECTS_FOREACH (stored, request->api->host.core, "namespaces/") {
         const char *name = strrchr(stored->key, '/') + 1;
-        if (trust_parse(stored->body).usage == USED_BY_TENANTS &&
+        const enum trust_usage usage = trust_parse(stored->body).usage;
+        buf_auto_t who = BUF_INIT;
+        if ((usage == USED_BY_TENANTS ||
+             (usage == USED_BY_TOKENS &&
+              trust_find_earlier_writer(request->api, name, object, &who))) &&
             !string_equal(name, object->key.namespace_name) &&
             !trust_allows_privilege(request, name, object,
                                     "it gives permissions to the service accounts of all "

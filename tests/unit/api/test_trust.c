@@ -702,6 +702,92 @@ START_TEST(an_earlier_chart_does_not_block_a_later_one)
 }
 END_TEST
 
+static void add_editor_with_token(void)
+{
+    post(owner, BINDINGS, BINDING("edit", ROBOT), 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+}
+
+START_TEST(deleting_the_role_of_a_grant_gives_no_trust)
+{
+    post(owner, ROLES, PART("top", "none", SELECTS("top")), 201);
+    post(owner, ROLES, PART("r", "top", "'rules':[{" MAY("'get'", "'nodes'") "}]"), 201);
+    post(owner, EVERYWHERE, _i == 0 ? BINDING("r", ROBOT) : BINDING("top", ROBOT), 201);
+    add_editor_with_token();
+    call(owner, "", "DELETE", ROLES "/r", "", 200);
+    post(robot, PODS, ROOT, 403);
+    post(robot, MAPS, ANY, 201);
+    post(owner, ROLES, PART("r", "top", ALLOWS("get")), 403);
+}
+END_TEST
+
+START_TEST(the_holder_of_a_token_gains_no_later_privilege)
+{
+    grant(EVERYWHERE, GROUP);
+    post(owner, DEPLOYMENTS, LOGGER, 201);
+    add_editor_with_token();
+    if (_i == 1) /* The Deployment becomes a privilege. */
+        call(owner, "", "DELETE", EVERYWHERE "/g", "", 200);
+    post(owner, PODS, ROOT, 403);
+    post(owner, EVERYWHERE, ALL_ACCOUNTS, 403);
+}
+END_TEST
+
+#define ROUTES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
+#define ROUTE(host)                                                                                \
+    "{'metadata':{'generateName':'i'},'spec':{'rules':[{'host':'" host                             \
+    "','http':{'paths':[{'path':'/"                                                                \
+    "','pathType':'Prefix','backend':{'service':{'name':'s','port':{'number':443}}}}]}}]}}"
+#define PROVIDER(host) "{'issuerURL':'https://" host "','clientID':'a'}"
+
+static const struct {
+    const char *method, *url, *body;
+    int status;
+} detours[] = {
+    {"POST", MUTATORS, HOOKS("'url':'https://Hook.a.io./a'"), 201},
+    {"POST", MUTATORS, HOOKS("'url':'https://localhost:30443'"), 201},
+    {"POST", MUTATORS, HOOKS("'url':'https://127.0.0.1:5432/a'"), 201},
+    {"POST", MUTATORS, HOOKS(SERVER("kube-system")), 201},
+    {"PUT", "/shoal/v1/oidc", PROVIDER("hook.a.io"), 200},
+    {"PUT", "/shoal/v1/oidc", PROVIDER("s.default.svc"), 200},
+};
+
+START_TEST(a_server_counts_however_it_is_reached)
+{
+    const bool is_tenant_first = _i % 2 == 0;
+    const int i = _i / 2;
+    post(owner, PODS, PUBLISHES(5432), 201);
+    post(owner, ROUTES, ROUTE("hook.a.io"), 201);
+    post(owner, DEFAULT "/services",
+         "{'metadata':{'name':'s'},'spec':{'type':'NodePort','ports':[{'port':443,'nodePort':30443}"
+         "]}}",
+         201);
+    post(owner, NAMESPACES "/kube-system/services",
+         "{'metadata':{'name':'s'},'spec':{'type':'ExternalName','externalName':'s.default.svc'}}",
+         201);
+    post(owner, VALIDATORS, HOOKS("'url':'https://elsewhere.a.io:30443'"), 201);
+    if (is_tenant_first)
+        post(owner, ACCESS, TENANT, 200);
+    call(owner, "", detours[i].method, detours[i].url, detours[i].body,
+         is_tenant_first ? 403 : detours[i].status);
+    if (!is_tenant_first)
+        post(owner, ACCESS, TENANT, 403);
+}
+END_TEST
+
+START_TEST(a_tenant_cannot_claim_a_host_that_the_cluster_calls)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, ROUTES, ROUTE("shop.a.io"), 201);
+    if (_i == 0)
+        post(owner, MUTATORS, HOOKS("'url':'https://hook.a.io'"), 201);
+    else
+        call(owner, "", "PUT", "/shoal/v1/oidc", PROVIDER("hook.a.io"), 200);
+    post(tenant, ROUTES, ROUTE("hook.a.io"), 403);
+    post(tenant, ROUTES, ROUTE("blog.a.io"), 201);
+}
+END_TEST
+
 static enum api_port_owner keep_even_ports(void *context, const char *namespace_name,
                                            enum model_protocol protocol, uint16_t port)
 {
@@ -891,6 +977,10 @@ int main(void)
     tcase_add_test(tcase, reading_nodes_is_a_grant_and_nothing_wider_is);
     tcase_add_test(tcase, the_first_remedy_keeps_the_namespace_confined);
     tcase_add_loop_test(tcase, an_earlier_chart_does_not_block_a_later_one, 0, 4);
+    tcase_add_loop_test(tcase, deleting_the_role_of_a_grant_gives_no_trust, 0, 2);
+    tcase_add_loop_test(tcase, the_holder_of_a_token_gains_no_later_privilege, 0, 2);
+    tcase_add_loop_test(tcase, a_server_counts_however_it_is_reached, 0, 2 * ARRAY_LENGTH(detours));
+    tcase_add_loop_test(tcase, a_tenant_cannot_claim_a_host_that_the_cluster_calls, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
