@@ -13,6 +13,7 @@
 #define SIM_EPOCH_WALL_MS UINT64_C(1760000000000)
 #define SIM_PORT          7600
 #define SIM_REASON_BYTES  256
+#define SIM_LINGER_MS_MAX 6000
 /* A pod with this image never becomes Ready. */
 #define SIM_BROKEN_IMAGE "never-ready"
 

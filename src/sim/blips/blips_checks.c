@@ -202,13 +202,16 @@ static struct healing_time healing_time_of(const struct sim *sim, const struct b
     if (sim->options.nodes < (needs_voters ? 3 : 2) || app->has_volume != app->fails_over ||
         app->role == BLIP_TRAINING)
         return (struct healing_time){0, 0};
+    /* These also wait for other pods to terminate. */
+    const bool lingers = sim->options.linger && (app->role == BLIP_MODEL || app->role == BLIP_GANG);
+    const uint64_t replace_ms = REPLACE_MS + (lingers ? SIM_LINGER_MS_MAX : 0);
     if (set_ms > 0)
-        return (struct healing_time){set_ms * 3 / 4, set_ms + REPLACE_MS};
+        return (struct healing_time){set_ms * 3 / 4, set_ms + replace_ms};
     if (app->role == BLIP_WEB)
         return (struct healing_time){0, SPARE_MS};
     const bool is_short = app->has_volume || app->role == BLIP_MODEL;
     return (struct healing_time){BLIP_SHORT_MS,
-                                 (is_short ? WAIT_MS_MIN : BLIP_OLD_MS) + REPLACE_MS};
+                                 (is_short ? WAIT_MS_MIN : BLIP_OLD_MS) + replace_ms};
 }
 
 void blips_check_death(struct sim *sim, struct sim_node *victim)

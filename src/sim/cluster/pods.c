@@ -109,8 +109,9 @@ static uint64_t lingering_ms(struct sim *sim, struct sim_pod *pod, const struct 
     if (sim->gangs != NULL)
         return ranks_stopped(sim, pod, effect);
     const bool runs = pod != NULL && !pod->finished && !pod->late;
-    return sim->options.linger && runs && pod->uid[0] % 4 == 0 ? min_u64(effect->duration_ms, 6000)
-                                                               : 0;
+    return sim->options.linger && runs && pod->uid[0] % 4 == 0
+               ? min_u64(effect->duration_ms, SIM_LINGER_MS_MAX)
+               : 0;
 }
 
 void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect)
