@@ -61,6 +61,7 @@ static int write_volume_request(const struct managed_pod *pod, int fd)
     buf_auto_t bytes = BUF_INIT;
     struct volume_request request = {.parent_pid = getpid(), .groups = pod->runtime->groups};
     managed_pod_path(pod, request.pod_dir, NULL);
+    managed_pod_path(pod, request.volumes_dir, "volumes");
     TEXT_FORMAT(request.lock_path, "%s/" VOLUME_PROCESS_LOCK, pod->runtime->run_dir);
     buf_append(&bytes, &request, sizeof(request));
     runtime_pod_encode(&pod->spec, &bytes);

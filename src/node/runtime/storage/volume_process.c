@@ -154,7 +154,7 @@ static int fill_volume(struct volume_process *process, const struct runtime_volu
     if (volume->persistent)
         TEXT_COPY(process->volume_dir, volume->host_path);
     else
-        TEXT_FORMAT(process->volume_dir, "%s/volumes/%s", process->request.pod_dir, volume->name);
+        TEXT_FORMAT(process->volume_dir, "%s/%s", process->request.volumes_dir, volume->name);
     fd_auto_t lock_fd = open(process->request.lock_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (lock_fd < 0 || lock_volume(lock_fd, process->volume_dir) < 0)
         return error_set_errno(error, errno, "cannot lock %s", process->volume_dir);

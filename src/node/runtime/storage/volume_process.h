@@ -13,6 +13,7 @@
 struct volume_request {
     pid_t parent_pid;
     char pod_dir[RUNTIME_PATH_BYTES_MAX];
+    char volumes_dir[RUNTIME_PATH_BYTES_MAX]; /* For those that end with the pod. */
     char lock_path[RUNTIME_PATH_BYTES_MAX];
     struct groups groups;
 };
