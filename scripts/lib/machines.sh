@@ -324,6 +324,23 @@ machine_link_up() {
     await 5 _port_forwards "$1"
 }
 
+# machines_switch_down, machines_switch_up: the switch stops and resumes forwarding. The machines keep their carriers.
+machines_switch_down() { _switch_ip <<<'link set switch down'; }
+machines_switch_up() { _switch_ip <<<'link set switch up'; }
+
+# machine_freeze NAME, machine_thaw NAME: suspend and resume all of the machine's processes. Its kernel still responds.
+machine_freeze() { _machine_set_frozen "$1" 1; }
+machine_thaw() { _machine_set_frozen "$1" 0; }
+_machine_set_frozen() {
+    local root
+    for root in "${_cgroup_roots[@]}"; do
+        _is_v2 "$root" || continue
+        echo "$2" >"$root/shoal/$MACHINES_RUN/$1/cgroup.freeze"
+        return
+    done
+    die "freezing a machine needs a cgroup v2 hierarchy"
+}
+
 # machines_far NAME...: moves the machines to a second subnet, 10.78.0.0/24, behind a router. Their addresses change, so
 # call this before starting their agents.
 machines_far() {
