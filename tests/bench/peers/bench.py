@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import costs
+import disturbances
 import images
 import lived_in
 import rack
@@ -335,6 +336,7 @@ USUAL = {'idle': measure_idle, 'apply1': lambda: measure_apply(1, 9, 10), 'apply
          'api': measure_api, 'death': measure_death, 'list': measure_list, 'pods': measure_pods}
 USUAL_LIVED_IN = {'idle', 'apply1', 'apply10', 'api'}
 MEASURES = {'up': measure_up, 'lived-in': measure_lived_in, **USUAL, **{name: partial(measure_cost, name) for name in costs.MEASURES},
+            **{name: partial(disturbances.measure, system, name, report, remark) for name in disturbances.MEASURES},
             'hold': measure_hold}
 
 

@@ -52,6 +52,7 @@ def write_pause(path):
     _archive(path, [('bench.example/pause:1', [_tar({'pause': program.read_bytes()})], {'Entrypoint': ['/pause'], 'User': '65535:65535'})])
 
 
-def server_command(busybox='/bin/busybox', port='8080', directory='/www'):
+def server_command(busybox='/bin/busybox', port='8080', directory='/www', load_s=0):
     """Wraps httpd in a shell. As PID 1, it would ignore SIGTERM, and each stop would take the whole grace period."""
-    return [busybox, 'sh', '-c', f'trap "exit 0" TERM; {busybox} httpd -f -p {port} -h {directory} & wait']
+    load = f'{busybox} sleep {load_s} && ' if load_s else ''
+    return [busybox, 'sh', '-c', f'trap "exit 0" TERM; {load}{busybox} httpd -f -p {port} -h {directory} & wait']

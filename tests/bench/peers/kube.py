@@ -13,6 +13,7 @@ Pod = namedtuple('Pod', 'key app node ready address')
 CORE = '/api/v1/namespaces/default'
 DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments'
 JOBS = '/apis/batch/v1/namespaces/default/jobs'
+PATHS = {'Deployment': DEPLOYMENTS, 'StatefulSet': '/apis/apps/v1/namespaces/default/statefulsets', 'Job': JOBS}
 WITH_PODS = {'apiVersion': 'v1', 'kind': 'DeleteOptions', 'propagationPolicy': 'Background'}
 WATCH = '?watch=1&timeoutSeconds=3600'
 MERGE = 'application/merge-patch+json'
@@ -74,8 +75,27 @@ class KubeApi:
     def page_address(pod):
         return pod.address
 
-    def remove(self, app):
-        self.ask('DELETE', f'{DEPLOYMENTS}/{app}', WITH_PODS)
+    def serve(self, app, kind, count, command):
+        """Creates a workload and its Service. Returns a function that lists the addresses for a client."""
+        labels, spec = {'app': app}, pod_spec(command)
+        spec['containers'][0]['readinessProbe'] = {'tcpSocket': {'port': 8080}, 'periodSeconds': 1}
+        service = self.ask('POST', CORE + '/services', {'apiVersion': 'v1', 'kind': 'Service', 'metadata': {'name': app},
+                                                        'spec': {'selector': labels, 'ports': [{'port': 8080}]}})
+        # Shoal would move pods off the crowded node before it is disturbed.
+        metadata = {'name': app, 'annotations': {'shoal.dev/rebalance': 'never'}}
+        self.ask('POST', PATHS[kind], {'apiVersion': 'apps/v1', 'kind': kind, 'metadata': metadata, 'spec': {
+            'replicas': count, 'selector': {'matchLabels': labels}, 'template': {'metadata': {'labels': labels}, 'spec': spec}}})
+        return lambda: [(service['spec']['clusterIP'], 8080)]
+
+    def compute(self, app, command):
+        self.ask('POST', JOBS, {'apiVersion': 'batch/v1', 'kind': 'Job', 'metadata': {'name': app}, 'spec': {
+            'template': {'metadata': {'labels': {'app': app}}, 'spec': pod_spec(command, restartPolicy='Never')}}})
+
+    def cordon(self, name, cordoned):
+        self.ask('PATCH', '/api/v1/nodes/' + name, {'spec': {'unschedulable': cordoned}}, MERGE)
+
+    def remove(self, app, kind='Deployment'):
+        self.ask('DELETE', f'{PATHS[kind]}/{app}', WITH_PODS)
 
     def watch_jobs(self, path=JOBS):
         """The rows are the names of the completed Jobs."""
@@ -123,6 +143,7 @@ class KubeApi:
 
 class Shoal(KubeApi):
     node, other_node = 'm2', 'm3'
+    agent = 'shoal', 'agent'
     nowhere = {'nodeSelector': {'bench.example/nowhere': 'yes'}}
 
     def __init__(self):
@@ -141,6 +162,7 @@ class Shoal(KubeApi):
 
 class Kubernetes(KubeApi):
     node, workers = 'm1', rack.WORKERS
+    agent = 'kubelet', '--config'
     roles = {'m1': 'kubernetes_server', **dict.fromkeys(rack.WORKERS, 'kubernetes_worker')}
     # Otherwise, the scheduler would spend minutes marking each pod as unschedulable.
     nowhere = {'schedulerName': 'nobody'}

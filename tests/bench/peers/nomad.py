@@ -10,6 +10,7 @@ from kube import Pod
 
 DRIVER = os.environ.get('NOMAD_DRIVER', 'docker')
 BUSYBOX = '/var/lib/shoal/bin/busybox' if DRIVER == 'raw_exec' else '/bin/busybox'
+SPREAD = [{'Attribute': '${node.unique.id}', 'Weight': 100}]
 
 
 def _job(name, kind, count, command, version=1, **group):
@@ -33,6 +34,7 @@ def _resume(event):
 
 class Nomad:
     node, other_node, workers = 'm1', None, rack.WORKERS
+    agent = 'nomad', 'agent'
     roles = {'m1': 'nomad_server', **dict.fromkeys(rack.WORKERS, 'nomad_worker')}
     objects_path, pods_path = '/v1/vars', '/v1/allocations?filter=ClientStatus%3D%3D%22running%22'
     make_waiting_pod = None  # An allocation exists only after it is scheduled.
@@ -71,14 +73,13 @@ class Nomad:
         # The default policy waits 10 s for each allocation, which would only measure a timer. This one matches a Deployment,
         # except that Nomad stops the old allocation before it starts the new one. The other systems spread by default.
         update = {'MaxParallel': 1 if one_by_one else 5, 'MinHealthyTime': 0, 'HealthCheck': 'task_states'}
-        spread = [{'Attribute': '${node.unique.id}', 'Weight': 100}]
         if DRIVER == 'docker':
             command, more = images.server_command(), {}
         else:
             command = images.server_command(BUSYBOX, '${NOMAD_PORT_http}', '${NOMAD_TASK_DIR}')
             command[-1] = 'echo version $VERSION >${NOMAD_TASK_DIR}/index.html; ' + command[-1]
             more = {'Networks': [{'DynamicPorts': [{'Label': 'http'}]}]}
-        self.ask('POST', '/v1/jobs', _job(app, 'service', count, command, version, Update=update, Spreads=spread, **more))
+        self.ask('POST', '/v1/jobs', _job(app, 'service', count, command, version, Update=update, Spreads=SPREAD, **more))
 
     def page_address(self, pod):
         """Like a pod, a Docker container has its own address and no host port."""
@@ -87,7 +88,22 @@ class Nomad:
         listed = json.loads(rack.call('machine_exec', pod.node, 'curl', '-sS', '--unix-socket', '/run/docker.sock', 'http://docker/containers/json'))
         return next(one['NetworkSettings']['Networks']['bridge']['IPAddress'] for one in listed if pod.key in one['Names'][0]) + ':8080'
 
-    def remove(self, app):
+    def serve(self, app, _kind, count, command):
+        """Nomad has no virtual addresses, so the client uses its service discovery. This needs the Docker driver."""
+        job = _job(app, 'service', count, command, Spreads=SPREAD, Networks=[{'DynamicPorts': [{'Label': 'http', 'To': 8080}]}],
+                   Services=[{'Name': app, 'Provider': 'nomad', 'PortLabel': 'http'}])
+        job['Job']['TaskGroups'][0]['Tasks'][0]['Config']['ports'] = ['http']
+        self.ask('POST', '/v1/jobs', job)
+        return lambda: [(one['Address'], one['Port']) for one in self.ask('GET', '/v1/service/' + app)]
+
+    def compute(self, app, command):
+        self.ask('POST', '/v1/jobs', _job(app, 'batch', 1, command))
+
+    def cordon(self, name, cordoned):
+        node = next(node['ID'] for node in self.ask('GET', '/v1/nodes') if node['Name'] == name)
+        self.ask('POST', f'/v1/node/{node}/eligibility', {'Eligibility': 'ineligible' if cordoned else 'eligible'})
+
+    def remove(self, app, _kind=None):
         self.ask('DELETE', f'/v1/job/{app}')  # A purge would remove the allocations without an event.
 
     def watch_jobs(self):
@@ -96,7 +112,7 @@ class Nomad:
         return Table(self.connect, '/v1/event/stream?topic=Allocation', digest, _resume)
 
     def submit_job(self, connection, name):
-        connection.raw('POST', '/v1/jobs', _job(name, 'batch', 1, [BUSYBOX, 'true'], Spreads=[{'Attribute': '${node.unique.id}', 'Weight': 100}]))
+        connection.raw('POST', '/v1/jobs', _job(name, 'batch', 1, [BUSYBOX, 'true'], Spreads=SPREAD))
 
     def remove_jobs(self, names):
         with self.connect() as connection:

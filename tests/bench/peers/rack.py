@@ -101,13 +101,21 @@ def _processes(name):
                 pass
 
 
-def agent_pid(name):
-    """Returns the PID of the Shoal agent that boot.sh started, or None."""
-    for pid, program in _processes(name):
-        if program == 'shoal' and b'\0agent\0' in Path(f'/proc/{pid}/cmdline').read_bytes():
-            parent = Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()[1]
-            if Path(f'/proc/{parent}/comm').read_text() == 'bash\n':
-                return int(pid)
+def pids_with_argument(name, program, argument):
+    for pid, found in _processes(name):
+        try:
+            if found == program and argument.encode() in Path(f'/proc/{pid}/cmdline').read_bytes().split(b'\0'):
+                yield int(pid)
+        except OSError:
+            pass
+
+
+def agent_pid(name, command=('shoal', 'agent')):
+    """Returns the PID of the agent that boot.sh started, or None."""
+    for pid in pids_with_argument(name, *command):
+        parent = Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()[1]
+        if Path(f'/proc/{parent}/comm').read_text() == 'bash\n':
+            return pid
     return None
 
 

@@ -1,7 +1,7 @@
-"""report.py [--check]: writes the tables and the chart of the documentation from results.tsv.
+"""report.py [--check]: writes the tables and the chart of the documentation from results.tsv and disturbances.tsv.
 
-The tables replace the text between the lines `<!-- benchmark -->` and `<!-- end -->`. With --check, nothing is written,
-and the exit status is 1 if a document does not show the recorded results."""
+The tables replace the text between `<!-- benchmark -->` or `<!-- disturbances -->` and `<!-- end -->`. With --check,
+nothing is written, and the exit status is 1 if a document does not show the recorded results."""
 import math
 import re
 import sys
@@ -44,12 +44,16 @@ ROWS = [
     Row('lived_in_conditional_writes_8_clients_per_s', 'Lived-in: conditional writes, 8 clients', 'per second', True),
     Row('lived_in_watch_ms', 'Lived-in: watch latency', 'ms', False),
 ]
+DISTURBANCES = {'blip3': 'Link down for 3 s', 'blip10': 'Link down for 10 s', 'blip45': 'Link down for 45 s', 'pause': 'Agent paused for 30 s',
+                'switch': 'Switch down for 30 s', 'reboot': 'Power off for 30 s', 'death': 'Node dies'}
+COSTS = {'web_down_s': 'Web service down', 'model_down_s': 'Model down', 'stateful_down_s': 'StatefulSet down',
+         'job_down_s': 'Job not running', 'job_discarded_s': 'Job work discarded'}
 
 
-def read_medians():
+def read_medians(file):
     """Returns {(system, name): median}. A list from Kubernetes' cache replaces the slower one from etcd."""
     medians = {}
-    for line in (HERE / 'results.tsv').read_text().splitlines():
+    for line in (HERE / file).read_text().splitlines():
         if not line.startswith('#'):
             key, median = line.split('\t')[:2]
             medians[tuple(key.replace('_from_cache', '').split('.'))] = float(median)
@@ -79,6 +83,18 @@ def table(medians, rows):
     return '\n'.join(lines) + '\n'
 
 
+def disturbance_table(medians):
+    """Each cell has the whole seconds of all systems. It is bold if Shoal loses by more than the rounding."""
+    def cell(name):
+        own, *others = values = [round(medians[system, name], 0) for system in SYSTEMS]
+        text = ' / '.join('never' if math.isinf(value) else f'{value:.0f}' for value in values)
+        return f'**{text}**' if own > min(others) + 1 else text
+    lines = [f'| Seconds: {" / ".join(SYSTEMS.values())} | {" | ".join(COSTS.values())} |', '|---' * (len(COSTS) + 1) + '|']
+    for name, title in DISTURBANCES.items():
+        lines.append('| ' + ' | '.join([title, *(cell(f'{name}_{cost}') for cost in COSTS)]) + ' |')
+    return '\n'.join(lines) + '\n'
+
+
 def chart(medians, rows):
     """Draws a group of bars for each row. Each group has its own linear scale."""
     parts, y = [], 8
@@ -97,23 +113,27 @@ def chart(medians, rows):
                       '<rect width="100%" height="100%" fill="white"/>', *parts, '</svg>\n'])
 
 
-def with_table(path, text):
-    changed, count = re.subn(r'(?s)(?<=<!-- benchmark -->\n).*?(?=<!-- end -->)', lambda _: text, path.read_text())
-    if count != 1:
-        sys.exit(f'{path}: expected one table between <!-- benchmark --> and <!-- end -->')
-    return changed
+def with_tables(path, **tables):
+    page = path.read_text()
+    for marker, text in tables.items():
+        page, count = re.subn(rf'(?s)(?<=<!-- {marker} -->\n).*?(?=<!-- end -->)', lambda _: text, page)
+        if count != 1:
+            sys.exit(f'{path}: expected one table between <!-- {marker} --> and <!-- end -->')
+    return page
 
 
 def main():
-    medians = read_medians()
+    medians = read_medians('results.tsv')
     rows = [row for row in ROWS if ('shoal', row.name) in medians]
+    readme_rows = [row for row in rows if row.in_readme or advantage(medians, row) < 1]
+    disturbances = disturbance_table(read_medians('disturbances.tsv'))
     readme, page = ROOT / 'README.md', ROOT / 'docs/benchmarks.md'
-    wanted = {readme: with_table(readme, table(medians, [row for row in rows if row.in_readme or advantage(medians, row) < 1])),
-              page: with_table(page, table(medians, rows)),
+    wanted = {readme: with_tables(readme, benchmark=table(medians, readme_rows), disturbances=disturbances),
+              page: with_tables(page, benchmark=table(medians, rows), disturbances=disturbances),
               ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in rows if row.unit == 's'])}
     outdated = [path for path, text in wanted.items() if not path.exists() or path.read_text() != text]
     if sys.argv[1:] == ['--check'] and outdated:
-        sys.exit(f'{outdated[0].relative_to(ROOT)} does not show results.tsv: run python3 tests/bench/peers/report.py')
+        sys.exit(f'{outdated[0].relative_to(ROOT)} does not show the recorded results: run python3 tests/bench/peers/report.py')
     for path in outdated:
         path.write_text(wanted[path])
 

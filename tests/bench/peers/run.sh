@@ -5,6 +5,7 @@
 # Measurements: up idle apply1 apply10 apply100 roll jobs death api list pods hold
 # With the word lived-in, the cluster first gets the lived-in state. Nomad has none.
 # Only for Shoal, and only if named: cost-start cost-status cost-write cost-heal cost-join
+# Only if named: disturbances, which is short for disturb-{blip3,blip10,blip45,pause,switch,reboot,death}
 # Environment:
 #   SHOAL_BIN          the binary to test [the release build]
 #   SHOAL_MACHINES     the directory for the machines' disks [/var/tmp/shoal-peers]
@@ -88,6 +89,8 @@ for word in "$@"; do
     shoal | kubernetes | nomad) systems+=("$word") ;;
     up | idle | apply1 | apply10 | apply100 | roll | jobs | death | api | list | pods | hold) measures+=("$word") ;;
     lived-in | cost-start | cost-status | cost-write | cost-heal | cost-join) measures+=("$word") ;;
+    disturb-blip3 | disturb-blip10 | disturb-blip45 | disturb-pause | disturb-switch | disturb-reboot | disturb-death) measures+=("$word") ;;
+    disturbances) measures+=(disturb-{blip3,blip10,blip45,pause,switch,reboot,death}) ;;
     *) echo "unknown system or measurement: $word (try --help)" >&2; exit 2 ;;
     esac
 done
