@@ -5,6 +5,9 @@
 #include "placement/eligibility.h"
 #include "src/core/step/members/members.h"
 
+/* Longer than any default wait, and than it takes to replace a dead voter. */
+#define LONG_DEAD_MS 600000
+
 static void read_allocated(const struct core *core, struct control_member *candidate)
 {
     struct wire_node_status space;
@@ -19,6 +22,18 @@ static void read_allocated(const struct core *core, struct control_member *candi
     candidate->allocated.unknown = (struct bytes){.data = NULL};
 }
 
+static void count_if_long_dead(struct core *core, size_t index)
+{
+    struct side *side = &core->side;
+    struct member_view view;
+    member_at(core->members, index, &view);
+    const boot_ms_t due_boot_ms = view.since_boot_ms + LONG_DEAD_MS;
+    if (due_boot_ms <= core->now.boot_ms)
+        side->long_dead_count++;
+    else if (side->recount_boot_ms == 0 || due_boot_ms < side->recount_boot_ms)
+        side->recount_boot_ms = due_boot_ms;
+}
+
 /* Rebuilds the list. Nodes that stay in it keep their usage, which is costly to decode. */
 static void list_candidates(struct core *core)
 {
@@ -27,14 +42,18 @@ static void list_candidates(struct core *core)
     core->candidates_count = 0;
     core->unknown_count = 0;
     core->repelled = false;
-    core->expected_count = 0;
+    core->expected_count = core->side.long_dead_count = 0;
+    core->side.recount_boot_ms = 0;
     for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
         core->unknown_count += status == MEMBER_UNKNOWN;
-        core->expected_count +=
+        const bool is_expected =
             status != MEMBER_LEFT && !core_is_banned(core, record->node) &&
             (is_live_status(status) || !member_is_superseded(core->members, record->node));
+        core->expected_count += is_expected;
+        if (is_expected && status == MEMBER_DEAD)
+            count_if_long_dead(core, i);
         if (!is_live_status(status))
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
@@ -52,6 +71,8 @@ static void list_candidates(struct core *core)
 
 void swim_refresh_candidates(struct core *core)
 {
+    if (core->side.recount_boot_ms != 0 && core->side.recount_boot_ms <= core->now.boot_ms)
+        core->candidates_stale = true;
     if (!core->candidates_stale && core->candidates_revision == member_revision(core->members))
         return;
     core->candidates_stale = false;

@@ -1,10 +1,20 @@
 #include "src/core/step/members/side.h"
 
+#include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 
 /* After a partition, peers return one by one. All of them are contacted within this time. It needs
  * no wakeup, because probes cause several steps per second. */
 #define RETURN_MS 10000
+
+/* Machines that were replaced but never removed would eventually outnumber the living. Only the
+ * side that has most voters disregards them. */
+static bool is_under_half(const struct core *core, size_t count)
+{
+    return count * 2 < core->expected_count &&
+           (count * 2 + core->side.long_dead_count < core->expected_count ||
+            majority_is_lost(core));
+}
 
 /* Suspects do not count, because an isolated node declares its peers dead one after the other. */
 bool side_is_minority(const struct core *core)
@@ -12,7 +22,7 @@ bool side_is_minority(const struct core *core)
     struct member_stats stats;
     member_stats(core->members, &stats);
     return core->side.state != SIDE_MAJORITY ||
-           (member_live_count(core->members) - stats.suspect_count) * 2 < core->expected_count;
+           is_under_half(core, member_live_count(core->members) - stats.suspect_count);
 }
 
 static void enter_side(struct core *core, enum side_state state, size_t reachable_count)
@@ -31,7 +41,7 @@ static void follow_members(struct core *core)
     struct side *side = &core->side;
     /* A node that can only receive is slow to declare its peers dead. */
     const size_t count = member_is_unheard(core->members) ? 1 : core->candidates_count;
-    if (count * 2 < core->expected_count) {
+    if (is_under_half(core, count)) {
         if (side->state != SIDE_MINORITY)
             enter_side(core, SIDE_MINORITY, count);
     } else if (core->expected_count == 1) {

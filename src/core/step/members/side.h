@@ -3,6 +3,7 @@
 #define SHOAL_STEP_MEMBERS_SIDE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "base/time.h"
 
@@ -19,6 +20,9 @@ struct side {
     boot_ms_t since_boot_ms; /* When the node last lost or regained half of the nodes. */
     /* No known peer has responded since the agent started, so their pods are unknown. */
     bool lacks_assignments;
+    /* How many of `expected_count` have long been dead, and when that next rises (0 for never). */
+    size_t long_dead_count;
+    boot_ms_t recount_boot_ms;
     /* What the controllers were last told. */
     bool was_minority;
     uint32_t incarnation;
