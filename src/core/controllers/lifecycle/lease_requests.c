@@ -295,8 +295,6 @@ static bool release_lease(const struct reconcile_context *ctx, struct control_le
         lease_free(control, lease);
         return false;
     }
-    if (lease->shared && !ctx->view->may_heal) /* Another pod of the Job may yet be adopted. */
-        lease->next_request_boot_ms = now_boot_ms + LEASE_AGAIN_MS_MAX;
     if (now_boot_ms < lease->next_request_boot_ms) {
         control->releases_due_boot_ms =
             min_u64(control->releases_due_boot_ms, lease->next_request_boot_ms);

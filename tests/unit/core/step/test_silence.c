@@ -263,6 +263,26 @@ START_TEST(the_survivors_of_a_mass_failure_heal_only_deployments)
 }
 END_TEST
 
+/* Nobody removes the dead nodes, and the living ones take over their votes. */
+START_TEST(nodes_that_died_long_ago_do_not_outnumber_the_voters)
+{
+    start(9);
+    for (size_t i = 4; i < 9; i++) {
+        cluster_kill(&c, i);
+        run_s(320);
+    }
+    apply("cronjobs.batch/default/c",
+          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: "
+          "'* * * * *', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, " SMALL
+          "}}}}}}");
+    run_s(60);
+    EXPECT_PODS(1, 0);
+    cut_switch(true);
+    run_s(1000);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
 START_TEST(a_wait_starts_again_with_the_majority)
 {
     start(3);
@@ -425,13 +445,30 @@ START_TEST(a_node_releases_its_leases_before_it_shuts_down)
 }
 END_TEST
 
-START_TEST(a_finished_run_frees_the_lease_that_its_pods_shared)
+static void apply_parallel_cronjob(void)
 {
-    start(3);
     apply("cronjobs.batch/default/c",
           "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '* * * * "
           "*', concurrencyPolicy: Forbid, jobTemplate: {spec: {completions: 3, parallelism: 3, "
           "template: {spec: {restartPolicy: Never, " WHOLE_NODE "}}}}}}");
+}
+
+START_TEST(a_shared_lease_does_not_delay_a_shutdown)
+{
+    start(3);
+    apply_parallel_cronjob();
+    run_s(30);
+    EXPECT_PODS(3, 0);
+    cluster_step(&c, 1, &(struct event){.kind = EVENT_SHUTDOWN});
+    run_s(5);
+    ck_assert(core_shutdown_is_done(c.peers[1].core));
+}
+END_TEST
+
+START_TEST(a_finished_run_frees_the_lease_that_its_pods_shared)
+{
+    start(3);
+    apply_parallel_cronjob();
     run_s(400);
     cut_switch(true);
     run_s(240);
@@ -486,6 +523,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
     tcase_add_loop_test(tcase, a_node_that_cannot_send_repeats_no_job, 3, 9);
     tcase_add_loop_test(tcase, the_survivors_of_a_mass_failure_heal_only_deployments, 0, 2);
+    tcase_add_test(tcase, nodes_that_died_long_ago_do_not_outnumber_the_voters);
     tcase_add_test(tcase, a_wait_starts_again_with_the_majority);
     tcase_add_test(tcase, a_run_that_is_due_during_an_outage_starts_once);
     tcase_add_test(tcase, a_minority_runs_a_job_that_was_submitted_to_it);
@@ -495,6 +533,7 @@ int main(void)
     tcase_add_test(tcase, a_deleted_pod_keeps_its_lease_until_its_node_releases_it);
     tcase_add_test(tcase, a_pod_gets_a_deadline_when_a_second_node_joins);
     tcase_add_test(tcase, a_node_releases_its_leases_before_it_shuts_down);
+    tcase_add_test(tcase, a_shared_lease_does_not_delay_a_shutdown);
     tcase_add_test(tcase, a_finished_run_frees_the_lease_that_its_pods_shared);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
