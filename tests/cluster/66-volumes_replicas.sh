@@ -84,3 +84,24 @@ case_a_drain_replicates_data_that_was_adopted_while_no_pod_ran() {
     expect_equal "the replica is from after the adoption" true "$(has_replica_since m2 "$adopted_ms")"
     discard_cluster
 }
+
+case_a_shortened_failover_delay_is_shown_and_applied() {
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    expect_soon_match 60 "three voters" '2 of 3 must' machine_exec m1 shoal lease list
+    machine_exec m1 shoal cordon m2
+    machine_exec m1 shoal cordon m3
+    apply_diary 's|replicas: "0"|replicas: "1", shoal.dev/failover: automatic, shoal.dev/failover-seconds: "500"|'
+    expect_soon 60 "the first pod" diary_says 1
+    machine_exec m1 shoal uncordon m2
+    expect_soon 90 "the replica" has_replica_since m2 0
+    machine_exec m1 shoal annotate --overwrite pvc diary shoal.dev/failover-seconds=20
+    sleep 10 # Nothing shows that the voters have recorded the shorter lease.
+    machine_signal m1 agent STOP
+    expect_soon_match 15 "the wait" 'automatically in [0-9]{1,2} s' machine_exec m2 shoal why deployment/diary
+    expect_soon 60 "the pod has its data" diary_says 2 m2
+    expect_equal "the processes of the old pod" '' "$(container_pids m1)"
+    discard_cluster
+}

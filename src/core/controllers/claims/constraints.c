@@ -406,13 +406,18 @@ bool control_volume_has_newer_orphan(const struct control_view *view, const char
     return true;
 }
 
-static bool is_failover_automatic(const struct store *store, const struct store_object *pvc)
+/* Also updates the length in `binding`, which is not published again when only that changes. */
+static bool is_failover_automatic(const struct store *store, const struct store_object *pvc,
+                                  struct model_binding *binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_replication plan;
     const struct store_object *object =
         model_replication_key(pvc->key, pvc->uid, key) ? store_object(store, key) : NULL;
-    return !MODEL_REPLICATION_OF(object, &plan) || plan.fails_over;
+    if (!MODEL_REPLICATION_OF(object, &plan))
+        return true;
+    binding->lease_ms = plan.failover_ms;
+    return plan.fails_over;
 }
 
 boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_binding *binding)
@@ -429,8 +434,8 @@ static void explain_promotion(const struct control_view *view,
                               const struct volume_constraints *place, struct buf *why)
 {
     struct model_binding binding;
-    if (!place->fails_over || !is_failover_automatic(view->store, place->pvc) ||
-        !volumes_binding(view, place->pvc, &binding)) {
+    if (!place->fails_over || !volumes_binding(view, place->pvc, &binding) ||
+        !is_failover_automatic(view->store, place->pvc, &binding)) {
         buf_append_text(why, "`shoal volume failover` promotes");
         return;
     }

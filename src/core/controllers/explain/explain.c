@@ -334,12 +334,14 @@ json_t *control_explain(struct control *control, const struct control_view *view
     } else if (pod == NULL) {
         slots = list_slots(&ctx, workload, &workload_view);
     } else {
-        struct pod_info pod_info = {.present = true,
-                                    .ready = pod->ready,
-                                    .moves = pod->wants_move,
-                                    .state = pod->state,
-                                    .template_hash = pod->template_hash,
-                                    .node = pod->node};
+        struct pod_info pod_info = {
+            .present = true,
+            .ready = pod->ready,
+            .moves = pod->wants_move,
+            .awaited = store_assignment_is_awaited(view->store, pod->node, pod->pod_uid),
+            .state = pod->state,
+            .template_hash = pod->template_hash,
+            .node = pod->node};
         memcpy(pod_info.pod_uid, pod->pod_uid, sizeof(pod_info.pod_uid));
         json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
         explain_slot(&ctx, workload, &pod_info, ordinal, slot);

@@ -164,6 +164,22 @@ START_TEST(a_node_that_returns_without_the_pod_ends_the_wait)
 }
 END_TEST
 
+START_TEST(the_explanation_of_a_pod_names_its_wait)
+{
+    start(3);
+    apply_job(1, false, SMALL);
+    const size_t home = runner_from(0);
+    struct core *core = c.peers[home == 0].core;
+    isolate(home, true);
+    run_s(10);
+    const struct wire_assignment *pod =
+        store_assignment(core_store(core), c.peers[home].node, c.peers[home].pods[0].uid);
+    json_auto_t *slots = core_explain(core, pod->slot.workload_uid, pod);
+    ck_assert_ptr_nonnull(
+        strstr(json_string_value(json_object_get(json_array_get(slots, 0), "next")), "the wait"));
+}
+END_TEST
+
 START_TEST(a_gang_survives_silence_until_a_rank_exits)
 {
     start(4);
@@ -516,6 +532,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_job_waits_for_its_age_or_its_toleration, 0,
                         (int)ARRAY_LENGTH(waits));
     tcase_add_test(tcase, a_node_that_returns_without_the_pod_ends_the_wait);
+    tcase_add_test(tcase, the_explanation_of_a_pod_names_its_wait);
     tcase_add_test(tcase, a_gang_survives_silence_until_a_rank_exits);
     tcase_add_loop_test(tcase, a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes, 2,
                         5);
