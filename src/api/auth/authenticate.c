@@ -290,6 +290,7 @@ bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
         return false;
     *ret_user =
         (struct access_user){.role = ACCESS_NONE,
+                             .holds_token = field_text(about, "pod.name")[0] == '\0',
                              .bound_hash = bound_hash_of(about),
                              .ends_wall_ms = (wall_ms_t)field_number(claims, "exp", 0) * 1000};
     ret_user->creators = token_creators(claims);

@@ -57,7 +57,8 @@ struct access_user {
     /* "" for the whole cluster. Otherwise the credential is confined: neither its role nor a
      * binding to its name applies outside this namespace. */
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    bool is_node; /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
+    bool is_node;     /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
+    bool holds_token; /* A service account, with a token that is not bound to a pod. */
     /* Hash of the key of the pod or Secret that the token is bound to. If that object changes, the
      * token is checked again. */
     uint64_t bound_hash;

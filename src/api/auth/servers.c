@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "service/floating.h"
 #include "service/ingress.h"
 #include "src/api/api_internal.h"
 #include "src/api/auth/references.h"
@@ -40,6 +41,22 @@ static bool server_is_node(const struct core *core, const char *host, uint32_t i
     return ip >> 24 == IN_LOOPBACKNET || string_equal(host, "localhost");
 }
 
+static const char *wildcard_for(const char *host, char text[static SERVER_HOST_BYTES + 1])
+{
+    const char *domain = host + strcspn(host, ".");
+    text[0] = '*';
+    memcpy(text + 1, domain, strlen(domain) + 1);
+    return text;
+}
+
+/* Like a certificate, a wildcard counts for one label. */
+static const char *find_host_owner(const struct services *services, const char *host)
+{
+    char wildcard[SERVER_HOST_BYTES + 1];
+    const char *owner = services_host_owner(services, host);
+    return owner != NULL ? owner : services_host_owner(services, wildcard_for(host, wildcard));
+}
+
 /* Returns the Service that the host and port lead to, or NULL. */
 static const struct service *add_host_owners(struct api *api, const char *host, uint16_t port,
                                              json_t *value, json_t *names)
@@ -55,9 +72,12 @@ static const struct service *add_host_owners(struct api *api, const char *host, 
         json_object_set(names, home, value);
         return services_find(services, home, name);
     }
-    const char *owner = services_host_owner(services, host);
+    const char *owner = find_host_owner(services, host);
     if (owner != NULL)
         json_object_set(names, owner, value);
+    const struct floating_address *floating = services_floating_at(services, ip);
+    if (floating != NULL)
+        return floating_service_at(floating, MODEL_PROTOCOL_TCP, port);
     if (!server_is_node(api->host.core, host, ip))
         return ip != 0 ? services_at(services, ip) : NULL;
     CORE_OBJECTS_FOREACH (stored, api->host.core, "namespaces/")
@@ -95,7 +115,7 @@ json_t *servers_resolve(struct api *api, json_t *targets)
 
 bool servers_are_claimed(json_t *targets, struct bytes body)
 {
-    char host[SERVER_HOST_BYTES];
+    char host[SERVER_HOST_BYTES], wildcard[SERVER_HOST_BYTES + 1];
     if (json_object_size(targets) == 0)
         return false;
     json_auto_t *spec = slice_parse(slice_member(body, "spec")), *hosts = json_object();
@@ -107,7 +127,9 @@ bool servers_are_claimed(json_t *targets, struct bytes body)
         json_object_set(hosts, json_text(name), json_true());
     JSON_OBJECT_FOREACH (target, unused, targets) {
         copy_server_host(target, host);
-        if (strchr(target, ':') != NULL && json_object_get(hosts, host) != NULL)
+        if (strchr(target, ':') != NULL &&
+            (json_object_get(hosts, host) != NULL ||
+             json_object_get(hosts, wildcard_for(host, wildcard)) != NULL))
             return true;
     }
     return false;

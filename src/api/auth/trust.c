@@ -218,16 +218,20 @@ static bool find_account_workload(void *context, const struct store_object *obje
     return !search->is_found;
 }
 
-bool trust_is_idle_account(struct api *api, const char *namespace_name, struct rbac_subject subject)
+static bool account_has_workload(struct api *api, const char *home, struct rbac_subject subject)
 {
-    char home[SUBJECT_HOME_BYTES];
-    if (!subject_home(subject, home) || !string_equal(home, namespace_name) ||
-        rbac_index_find_outside(api, subject.name) != NULL)
-        return false;
     struct account_search search = {
         .name = subject.kind == RBAC_USER ? strrchr(subject.name, ':') + 1 : NULL};
     trust_each_workload(api, home, find_account_workload, &search);
-    return !search.is_found;
+    return search.is_found;
+}
+
+bool trust_is_idle_account(struct api *api, const char *namespace_name, struct rbac_subject subject)
+{
+    char home[SUBJECT_HOME_BYTES];
+    return subject_home(subject, home) && string_equal(home, namespace_name) &&
+           rbac_index_find_outside(api, subject.name) == NULL &&
+           !account_has_workload(api, home, subject);
 }
 
 /* Charts bind roles to the components of Kubernetes, whose names no user of Shoal can have. */
@@ -312,10 +316,14 @@ static bool is_trusted_account(struct api *api, const struct access_user *user,
     char home[SUBJECT_HOME_BYTES];
     buf_auto_t who = BUF_INIT;
     const struct rbac_subject subject = {RBAC_USER, user->name};
-    return subject_home(subject, home) && !trust_is_idle_account(api, namespace_name, subject) &&
-           ((user->namespace_name[0] == '\0' && rbac_index_find_outside(api, user->name) != NULL) ||
-            trust_is_granted(api, home) ||
-            (string_equal(home, namespace_name) && !trust_find_tenant(api, home, &who)));
+    if (!subject_home(subject, home) || trust_is_idle_account(api, namespace_name, subject))
+        return false;
+    if (user->holds_token && !account_has_workload(api, home, subject))
+        return false; /* A role in a second namespace does not make a CI job an operator. */
+    return (user->namespace_name[0] == '\0' && rbac_index_find_outside(api, user->name) != NULL) ||
+           trust_is_granted(api, home) ||
+           (string_equal(home, namespace_name) && !user->holds_token &&
+            !trust_find_tenant(api, home, &who));
 }
 
 bool trust_forbids(struct api *api, const struct access_user *user,

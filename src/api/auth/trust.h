@@ -74,7 +74,6 @@ enum model_excess trust_excess(struct api *api, const char *namespace_name, stru
 /* Returns true if host ports are the only excess, and adds those that are missing to a set. */
 bool trust_lacks_only_ports(struct api *api, const char *namespace_name, struct bytes body,
                             json_t *ports);
-/* Returns true if the port was granted on first use. */
 bool trust_has_host_port(struct api *api, const char *namespace_name, uint16_t port);
 /* Records a set of ports, and the ports that are granted already, in the parsed Namespace. */
 void trust_annotate_ports(struct api *api, const char *namespace_name, json_t *ports, json_t *json);
@@ -85,8 +84,11 @@ bool trust_suggest_grant(struct api *api, const char *namespace_name, struct byt
 void trust_warn_of_grants(struct api_request *request, const char *namespace_name);
 
 /* ---- trust_writers.c */
+bool trust_is_from_helm(const json_t *object);
 /* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
 bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
+/* Returns true if a binding in the namespace gives write access to one of the subjects. */
+bool trust_writes_in(struct api *api, struct rbac_subjects subjects, const char *namespace_name);
 /* Returns true, and appends to the empty `who`, if someone would gain the object's privilege. */
 bool trust_find_earlier_writer(struct api *api, const char *namespace_name,
                                const struct model_object *object, struct buf *who);
@@ -107,6 +109,12 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
                             const struct model_object *object, const char *reason);
 /* Checks that `who` may get write access to the namespace, or to all if that is "". */
 bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who);
+/* Notes the caller as a tenant if the request shows that it is one. */
+void trust_note_caller(struct api_request *request);
+/* Notes a new token. Its holder is a tenant of the confined namespaces that it can write in. */
+void trust_note_token(struct api_request *request, const char *home, const char *account);
+/* Notes that the holder of a token can write in the namespace. */
+void trust_note_holder(struct api_request *request, const char *namespace_name);
 /* A minority does not know whether the majority has confined a namespace, or admitted a tenant. */
 void trust_require_majority(struct api_request *request);
 void trust_note_usage(struct api_request *request, const char *namespace_name,

@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/token.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -15,7 +17,9 @@
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "shoal/quarantine.h"
+#include "src/api/auth/authorize.h"
 #include "src/api/auth/references.h"
+#include "src/api/auth/subjects.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/implicit.h"
 #include "src/api/lookup/lookup.h"
@@ -54,6 +58,50 @@ void trust_note_usage(struct api_request *request, const char *namespace_name,
         return;
     request->trust.usage = usage;
     TEXT_COPY(request->trust.namespace_name, namespace_name);
+}
+
+/* A token for software that has privileges already must not suspend that software. */
+void trust_note_holder(struct api_request *request, const char *namespace_name)
+{
+    if (!trust_excludes_tenants(request->api, namespace_name))
+        trust_note_usage(request, namespace_name, USED_BY_TENANTS);
+}
+
+/* A tenant can also get its access in ways that record nothing, such as a change of its role. */
+void trust_note_caller(struct api_request *request)
+{
+    const struct access_user *caller = &request->caller;
+    const struct access_attrs attrs = access_attrs_of(request);
+    if (trust_of(request->api, attrs.namespace_name).usage == USED_BY_TENANTS ||
+        caller->role == ACCESS_NOBODY ||
+        (string_has_prefix(caller->name, TOKEN_ACCOUNT) && !caller->holds_token))
+        return;
+    if (trust_is_local_write(request->api, caller, &attrs))
+        trust_note_holder(request, attrs.namespace_name);
+}
+
+/* The request restarts after each namespace that it records. */
+void trust_note_token(struct api_request *request, const char *home, const char *account)
+{
+    struct api *api = request->api;
+    buf_auto_t user = BUF_INIT, group = BUF_INIT;
+    buf_printf(&user, TOKEN_ACCOUNT "%s:%s", home, account);
+    buf_printf(&group, SUBJECT_ACCOUNTS ":%s", home);
+    const struct rbac_subject items[] = {{RBAC_USER, buf_text(&user)},
+                                         {RBAC_GROUP, buf_text(&group)}};
+    const struct rbac_subjects subjects = {items, ARRAY_LENGTH(items)};
+    trust_note_usage(request, home, USED_BY_TOKENS);
+    trust_note_caller(request);
+    if ((string_has_prefix(request->caller.name, TOKEN_ACCOUNT) && !request->caller.holds_token) ||
+        trust_writes_in(api, subjects, ""))
+        return; /* Operators request tokens for their own use. */
+    if (trust_writes_in(api, subjects, home))
+        trust_note_holder(request, home);
+    if (escalation_confines_token(request, home, account))
+        return;
+    for (const char *name = ""; (name = rbac_index_next_namespace(api, subjects, name)) != NULL;)
+        if (trust_writes_in(api, subjects, name))
+            trust_note_holder(request, name);
 }
 
 bool trust_is_pending(struct api_request *request)

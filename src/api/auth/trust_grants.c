@@ -38,14 +38,6 @@ static json_t *granted_ports(struct api *api, const char *namespace_name)
     return ports;
 }
 
-bool trust_has_host_port(struct api *api, const char *namespace_name, uint16_t port)
-{
-    char name[8];
-    json_auto_t *ports = granted_ports(api, namespace_name);
-    TEXT_FORMAT(name, "%u", port);
-    return json_object_get(ports, name) != NULL;
-}
-
 struct grant_search {
     struct api *api;
     const char *namespace_name;
@@ -95,6 +87,16 @@ static bool namespace_has_grant(void *context, const struct model_grantable *kin
         search->options->size_bytes + strlen(name) <= GRANTS_TEXT_BYTES_MAX)
         buf_printf(search->options, " --%s %s", kind->option, printable_grant(name));
     return false;
+}
+
+bool trust_has_host_port(struct api *api, const char *namespace_name, uint16_t port)
+{
+    char name[8];
+    json_auto_t *ports = granted_ports(api, namespace_name);
+    struct grant_search search = {api, namespace_name, .ports = ports,
+                                  .began_work_count = rbac_index_charge(api, 0)};
+    TEXT_FORMAT(name, "%u", port);
+    return namespace_has_grant(&search, &model_grantables[MODEL_GRANT_HOST_PORT], name);
 }
 
 static enum model_excess search_excess(struct grant_search search, struct bytes body,

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/authors.h"
 #include "src/api/auth/subjects.h"
@@ -40,9 +41,21 @@ static bool role_writes(void *context, const struct rbac_role *role)
     return role->power == RULES_WRITE;
 }
 
+bool trust_writes_in(struct api *api, struct rbac_subjects subjects, const char *namespace_name)
+{
+    return rbac_index_any_role(api, subjects, namespace_name, role_writes, NULL);
+}
+
 bool trust_writes_everywhere(struct api *api, struct rbac_subject subject)
 {
-    return rbac_index_any_role(api, (struct rbac_subjects){&subject, 1}, "", role_writes, NULL);
+    return trust_writes_in(api, (struct rbac_subjects){&subject, 1}, "");
+}
+
+bool trust_is_from_helm(const json_t *object)
+{
+    const json_t *annotations = field_at(object, "metadata.annotations");
+    return json_object_get(annotations, HELM_RELEASE) != NULL ||
+           json_object_get(annotations, HELM_HOOK) != NULL;
 }
 
 /* Software comes from Helm, or brings its own Role. People get roles such as `edit`. */

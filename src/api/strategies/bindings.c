@@ -98,6 +98,15 @@ static bool wide_group_admits(struct api_request *request, const struct model_ob
     return true;
 }
 
+/* Nothing records for which of a namespace's accounts a token was requested. */
+static bool account_may_be_held(struct api *api, struct rbac_subject subject, const json_t *binding)
+{
+    char home[SUBJECT_HOME_BYTES];
+    return subject_home(subject, home) &&
+           string_equal(home, field_text(binding, "metadata.namespace")) &&
+           trust_of(api, home).usage == USED_BY_TOKENS && !trust_is_from_helm(binding);
+}
+
 bool subjects_admit(struct api_request *request, const struct model_object *object,
                     const json_t *binding, enum rules_power power)
 {
@@ -118,6 +127,8 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
             return false;
         if (needs_trust)
             trust_require_majority(request);
+        if (power == RULES_WRITE && account_may_be_held(request->api, subject, binding))
+            trust_note_holder(request, scope);
         if (is_foreign && !needs_trust && warning.size_bytes == 0)
             buf_printf(&warning, "whoever can create pods in namespace %s gains these permissions",
                        home);

@@ -69,7 +69,10 @@ static bool add_token(struct api_request *request, const json_t *secret, json_t 
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const char *name = account_of(secret);
-    trust_note_usage(request, namespace_name, USED_BY_TOKENS);
+    if (trust_is_from_helm(secret))
+        trust_note_usage(request, namespace_name, USED_BY_TOKENS);
+    else
+        trust_note_token(request, namespace_name, name);
     json_auto_t *account = serviceaccounts_find(request->api, namespace_name, name);
     const char *dry_run = request_query(request, "dryRun");
     bool good = account != NULL;

@@ -152,7 +152,7 @@ static bool grant_token_request(struct write *write)
                                      present_time(write->request->arrived_wall_ms)));
     if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL))
         return false;
-    trust_note_usage(write->request, write->path.namespace_name, USED_BY_TOKENS);
+    trust_note_token(write->request, write->path.namespace_name, write->path.name);
     if (trust_is_pending(write->request))
         return write_needs(write, WRITE_NEEDS_TRUST);
     issue_token(write->request, &write->path, write->current, write->body);

@@ -1,7 +1,6 @@
 /* The last stages of a write: the review, the commit and the response. */
 #include <string.h>
 
-#include "api/token.h"
 #include "api/vault.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -302,17 +301,11 @@ static bool conclude_write(struct write *write)
     return is_done;
 }
 
-/* A tenant can also get its access in ways that record nothing, such as a change of its role. */
 static bool record_trust(struct write *write)
 {
     struct api_request *request = write->request;
-    const struct access_attrs attrs = access_attrs_of(request);
-    const enum trust_usage usage = trust_of(write->api, attrs.namespace_name).usage;
-    if (usage < USED_BY_ADMINISTRATORS && !write->path.kind->unreplicated &&
-        request->caller.role != ACCESS_NOBODY &&
-        !string_has_prefix(request->caller.name, TOKEN_ACCOUNT) &&
-        trust_is_local_write(write->api, &request->caller, &attrs))
-        trust_note_usage(request, attrs.namespace_name, USED_BY_TENANTS);
+    if (!write->path.kind->unreplicated)
+        trust_note_caller(request);
     return !trust_is_pending(request) || write_needs(write, WRITE_NEEDS_TRUST);
 }
 

@@ -733,6 +733,79 @@ START_TEST(the_holder_of_a_token_gains_no_later_privilege)
 }
 END_TEST
 
+START_TEST(the_holder_of_a_token_stays_a_tenant)
+{
+    if (_i == 0)
+        add_editor_with_token();
+    else if (_i < 4)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    if (_i == 1 || _i == 4)
+        post(owner, BINDINGS, BINDING("edit", GROUP), 201);
+    if (_i == 2 || _i == 3) { /* Only the use of the token shows it. */
+        post(owner, BINDINGS, BINDING("r", ROBOT), 201);
+        post(owner, ROLES, RULES("create"), 201);
+        post(robot, _i == 2 ? MAPS : ACCOUNTS "/robot/token", _i == 2 ? ANY : "{}", 201);
+    }
+#define TOKEN_SECRET(more)                                                                         \
+    "{'type':'kubernetes.io/service-account-token','metadata':{'name':'t','annotations':{" more    \
+    "'kubernetes.io/service-account.name':'robot'}}}"
+    if (_i == 4)
+        post(owner, DEFAULT "/secrets", TOKEN_SECRET(""), 201);
+    call(owner, "", "DELETE", BINDINGS, "", 200);
+    post(owner, PODS, ROOT, 403);
+}
+END_TEST
+
+#define CHART_BINDING                                                                              \
+    OF_CHART ",'roleRef':{'kind':'ClusterRole','name':'edit'},'subjects':[" ROBOT "]}"
+
+START_TEST(a_chart_may_bring_a_token_but_not_upgrade_a_holder)
+{
+    post(owner, DEFAULT "/secrets", TOKEN_SECRET("'meta.helm.sh/release-name':'a',"), 201);
+    post(owner, BINDINGS, CHART_BINDING, 201);
+    if (_i == 1)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(owner, PODS, OF_CHART HAS_ROOT, _i == 0 ? 201 : 403);
+}
+END_TEST
+
+START_TEST(a_withdrawn_grant_suspends_the_holder_of_a_token)
+{
+    grant(EVERYWHERE, GROUP);
+    post(owner, DEPLOYMENTS, LOGGER, 201);
+    post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(owner, BINDINGS, _i == 0 ? BINDING("edit", ROBOT) : CHART_BINDING, 201);
+    call(owner, "", "DELETE", EVERYWHERE "/g", "", 200);
+    post(robot, MAPS, ANY, 403);
+}
+END_TEST
+
+START_TEST(removing_the_label_suspends_the_holder_of_a_token)
+{
+    post(owner, PODS, ROOT, 201);
+    if (_i == 0)
+        add_editor_with_token();
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    if (_i == 1)
+        add_editor_with_token();
+    post(robot, PODS, POD("'serviceAccountName':'robot',"), 201);
+    patch(owner, DEFAULT, LEVEL("null"), 200);
+    post(robot, MAPS, ANY, 403);
+}
+END_TEST
+
+START_TEST(a_role_in_a_second_namespace_gives_a_token_no_root)
+{
+    post(owner, RBAC "/namespaces/kube-public/rolebindings", BINDING("edit", ROBOT), 201);
+    add_editor_with_token();
+    post(robot, PODS, ROOT, 403);
+    call(owner, "", "GET", NAMESPACES "/kube-public", "", 200);
+    SAYS("tenants");
+    post(robot, NAMESPACES "/kube-public/configmaps", ANY, 201);
+}
+END_TEST
+
 #define ROUTES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
 #define ROUTE(host)                                                                                \
     "{'metadata':{'generateName':'i'},'spec':{'rules':[{'host':'" host                             \
@@ -748,6 +821,13 @@ static const struct {
     {"POST", MUTATORS, HOOKS("'url':'https://localhost:30443'"), 201},
     {"POST", MUTATORS, HOOKS("'url':'https://127.0.0.1:5432/a'"), 201},
     {"POST", MUTATORS, HOOKS(SERVER("kube-system")), 201},
+    {"POST", MUTATORS, HOOKS("'url':'https://hook.b.io'"), 201},
+    {"POST", MUTATORS, HOOKS("'url':'https://localhost:81'"), 201},
+    {"POST", MUTATORS, HOOKS("'url':'https://192.0.2.9:5433'"), 201},
+    {"POST", "/apis/apiregistration.k8s.io/v1/apiservices",
+     "{'metadata':{'name':'v1.a.io'},'spec':{'group':'a.io','version':'v1',"
+     "'groupPriorityMinimum':1,'versionPriority':1," SERVER("kube-system") "}}",
+     201},
     {"PUT", "/shoal/v1/oidc", PROVIDER("hook.a.io"), 200},
     {"PUT", "/shoal/v1/oidc", PROVIDER("s.default.svc"), 200},
 };
@@ -758,6 +838,14 @@ START_TEST(a_server_counts_however_it_is_reached)
     const int i = _i / 2;
     post(owner, PODS, PUBLISHES(5432), 201);
     post(owner, ROUTES, ROUTE("hook.a.io"), 201);
+    post(owner, ROUTES, ROUTE("*.b.io"), 201);
+    grant(EVERYWHERE, GROUP);
+    post(owner, "/apis/shoal.dev/v1/addresspools",
+         "{'metadata':{'name':'p'},'spec':{'addresses':['192.0.2.9']}}", 201);
+    post(owner, DEFAULT "/services",
+         "{'metadata':{'name':'f'},'spec':{'type':'LoadBalancer','loadBalancerIP':'192.0.2.9',"
+         "'ports':[{'port':5433,'nodePort':30444}]}}",
+         201);
     post(owner, DEFAULT "/services",
          "{'metadata':{'name':'s'},'spec':{'type':'NodePort','ports':[{'port':443,'nodePort':30443}"
          "]}}",
@@ -784,7 +872,29 @@ START_TEST(a_tenant_cannot_claim_a_host_that_the_cluster_calls)
     else
         call(owner, "", "PUT", "/shoal/v1/oidc", PROVIDER("hook.a.io"), 200);
     post(tenant, ROUTES, ROUTE("hook.a.io"), 403);
+    post(tenant, ROUTES, ROUTE("*.a.io"), 403);
     post(tenant, ROUTES, ROUTE("blog.a.io"), 201);
+}
+END_TEST
+
+START_TEST(a_gateway_route_cannot_claim_such_a_host)
+{
+#define HTTP_ROUTES "/apis/gateway.networking.k8s.io/v1/namespaces/default/httproutes"
+#define HTTP_ROUTE(host)                                                                           \
+    "{'apiVersion':'gateway.networking.k8s.io/v1','kind':'HTTPRoute',"                             \
+    "'metadata':{'name':'r'},'spec':{'hostnames':['" host "']}}"
+    post(owner, DEFINITIONS,
+         "{'metadata':{'name':'httproutes.gateway.networking.k8s.io','annotations':{"
+         "'api-approved.kubernetes.io':'unapproved'}},'spec':{'group':'gateway.networking.k8s.io',"
+         "'scope':'Namespaced','names':{'plural':'httproutes','kind':'HTTPRoute'},'versions':[{"
+         "'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':{'type':'object',"
+         "'x-kubernetes-preserve-unknown-fields':true}}}]}}",
+         201);
+    post(owner, ACCESS, TENANT, 200);
+    post(owner, MUTATORS, HOOKS("'url':'https://hook.a.io'"), 201);
+    post(owner, HTTP_ROUTES, HTTP_ROUTE("hook.a.io"), 403);
+    post(owner, HTTP_ROUTES, HTTP_ROUTE("*.a.io"), 403);
+    post(owner, HTTP_ROUTES, HTTP_ROUTE("blog.a.io"), 201);
 }
 END_TEST
 
@@ -981,6 +1091,12 @@ int main(void)
     tcase_add_loop_test(tcase, the_holder_of_a_token_gains_no_later_privilege, 0, 2);
     tcase_add_loop_test(tcase, a_server_counts_however_it_is_reached, 0, 2 * ARRAY_LENGTH(detours));
     tcase_add_loop_test(tcase, a_tenant_cannot_claim_a_host_that_the_cluster_calls, 0, 2);
+    tcase_add_test(tcase, a_gateway_route_cannot_claim_such_a_host);
+    tcase_add_loop_test(tcase, the_holder_of_a_token_stays_a_tenant, 0, 5);
+    tcase_add_loop_test(tcase, a_chart_may_bring_a_token_but_not_upgrade_a_holder, 0, 2);
+    tcase_add_loop_test(tcase, a_withdrawn_grant_suspends_the_holder_of_a_token, 0, 2);
+    tcase_add_test(tcase, a_role_in_a_second_namespace_gives_a_token_no_root);
+    tcase_add_loop_test(tcase, removing_the_label_suspends_the_holder_of_a_token, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
