@@ -148,8 +148,8 @@ static struct local *local_new(struct agent *agent, bool guarded)
     return local;
 }
 
-/* Starts serving a connection. Drops it and returns false if the API has too many, or if the agent is
- * stopping: the loop still runs then, and a client could keep it running. */
+/* Starts serving a connection. Drops it and returns false if the API has too many, or if the agent
+ * is stopping: the loop still runs then, and a client could keep it running. */
 static bool local_start(struct local *local)
 {
     const struct api_transport transport = {

@@ -5,6 +5,7 @@
  * is. The replica then becomes the volume, and a second write clears the flag. */
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
+#include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication.h"
 
