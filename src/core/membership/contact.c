@@ -249,6 +249,8 @@ void heal_run(struct member_table *table, struct member_output *output)
         return;
     }
     table->heal_due_ms = table->now_ms + table->timing.heal_interval_ms;
+    if (table->eager_due_ms <= table->now_ms)
+        table->eager_due_ms = table->now_ms + table->timing.period_ms;
     if (roster_live_count(&table->roster) > 1)
         try_seeds(table, output);
     else if (table->seed_due_ms == PROTOCOL_MS_NEVER)
