@@ -1,4 +1,4 @@
-/* Rebalances pods onto nodes that join or restart. A node whose load is above the mean hands over
+/* Rebalances pods onto nodes that join or return. A node whose load is above the mean hands over
  * one pod at a time: it sets `moves` on the assignment and offers the slot to the new node, which
  * accepts only while its own load stays below the mean. This limits the number of moves without a
  * central count, and no pod moves twice. The new pod starts first.
@@ -11,6 +11,7 @@
 #include "base/memory.h"
 
 #include "base/backoff.h"
+#include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
@@ -32,16 +33,30 @@
 
 /* ---- New nodes */
 
-static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
+static void note_newcomer(const struct reconcile_context *ctx, uint64_t node,
+                          wall_ms_t after_wall_ms)
 {
     struct balance *balance = &ctx->control->balance;
     balance->newcomers[balance->newcomers_count++ % NEWCOMERS_MAX] =
-        (struct newcomer){.node = node, .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS};
+        (struct newcomer){.node = node,
+                          .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS,
+                          .after_wall_ms = after_wall_ms};
 }
 
-/* Finds the nodes that may need pods: those that joined since startup, were uncordoned or
- * restarted. A node that was only silent still has its pods, so it stays known. Both lists are
- * sorted by ID. */
+/* Returns true if a node that is no longer live is only silent, and so stays known. */
+static bool note_absence(const struct reconcile_context *ctx, struct member_state *state)
+{
+    const struct control_node node = node_find(ctx->view, state->node);
+    const struct instant now = ctx->view->now;
+    if (node.presence != CONTROL_NODE_UNREACHABLE)
+        note_newcomer(ctx, state->node, 0);
+    else if (state->silent_wall_ms == 0)
+        state->silent_wall_ms = now.wall_ms - (now.boot_ms - node.since_boot_ms);
+    return node.presence == CONTROL_NODE_UNREACHABLE;
+}
+
+/* Finds the nodes that may need pods: those that joined since startup, were uncordoned, restarted
+ * or returned. A silence moves no pod that ran before it. Both lists are sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;
@@ -53,21 +68,20 @@ static void note_members(const struct reconcile_context *ctx)
     for (size_t i = 0, at = 0; i < view->members_count || at < balance->known_count;) {
         const bool has_known = at < balance->known_count;
         if (i == view->members_count || (has_known && known[at].node < view->members[i].node)) {
-            if (node_find(view, known[at].node).presence == CONTROL_NODE_UNREACHABLE)
-                states[count++] = known[at];
-            else
-                note_newcomer(ctx, known[at].node);
-            at++;
+            states[count] = known[at++];
+            count += note_absence(ctx, &states[count]);
             continue;
         }
         const struct control_member *member = &view->members[i++];
         const struct member_state state = {member->node, member->record->generation,
-                                           member->record->unschedulable};
+                                           member->record->unschedulable, 0};
         const struct member_state *old =
             has_known && known[at].node == state.node ? &known[at++] : NULL;
         if (old != NULL ? old->generation != state.generation || old->cordoned != state.cordoned
                         : balance->has_begun)
-            note_newcomer(ctx, state.node);
+            note_newcomer(ctx, state.node, 0);
+        else if (old != NULL && old->silent_wall_ms != 0)
+            note_newcomer(ctx, state.node, old->silent_wall_ms);
         states[count++] = state;
     }
     mem_free(balance->known);
@@ -76,14 +90,21 @@ static void note_members(const struct reconcile_context *ctx)
     balance->members_changed = false;
 }
 
-static bool is_new(const struct reconcile_context *ctx, uint64_t node)
+/* Returns the creation time after which pods may move to the node; UINT64_MAX unless it is new. */
+static wall_ms_t takes_pods_after(const struct reconcile_context *ctx, uint64_t node)
 {
     const struct balance *balance = &ctx->control->balance;
+    wall_ms_t wall_ms = UINT64_MAX;
     for (size_t i = 0; i < NEWCOMERS_MAX; i++)
         if (balance->newcomers[i].node == node &&
             balance->newcomers[i].until_boot_ms > ctx->view->now.boot_ms)
-            return true;
-    return false;
+            wall_ms = min_u64(wall_ms, balance->newcomers[i].after_wall_ms);
+    return wall_ms;
+}
+
+static bool is_new(const struct reconcile_context *ctx, uint64_t node)
+{
+    return takes_pods_after(ctx, node) != UINT64_MAX;
 }
 
 static bool any_is_new(const struct reconcile_context *ctx)
@@ -265,7 +286,8 @@ static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *p
     const uint64_t node = loads->least->node;
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     if (!pod_is_active(pod) || pod->offered_boot_ms != 0 || !workload->settled ||
-        assignment == NULL || !assignment->ready)
+        assignment == NULL || !assignment->ready ||
+        assignment->created_wall_ms < takes_pods_after(ctx, node))
         return false;
     workload_refresh(ctx, workload);
     bool offers = !workload->deleted && workload->spec_valid &&

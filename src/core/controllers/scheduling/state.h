@@ -9,11 +9,13 @@
 struct newcomer {
     uint64_t node;
     boot_ms_t until_boot_ms;
+    wall_ms_t after_wall_ms; /* It gets only the pods that were created later. */
 };
 /* A member's state, which changes with each restart, cordon and uncordon. */
 struct member_state {
     uint64_t node, generation;
     bool cordoned;
+    wall_ms_t silent_wall_ms; /* When it became unreachable, or 0. */
 };
 struct balance {
     boot_ms_t due_boot_ms;      /* When this node next checks whether it has too many pods. */
