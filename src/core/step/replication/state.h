@@ -64,6 +64,8 @@ struct transfer_pace {
     bool is_behind;
     bool is_unfinished; /* The last one failed, and this node has not caught up since. */
     bool was_completed; /* One has reached its end in this run. */
+    /* A stream message to the source has failed since the last page. */
+    bool has_stream_failed;
 };
 
 /* See replication/archive.c. */

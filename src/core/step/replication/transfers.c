@@ -14,6 +14,8 @@
 #define BEHIND_MS 2000
 /* It is also behind after this many full pages. */
 #define BEHIND_PAGES 4
+/* A connection attempt can take this long to fail. */
+#define STALE_FAILURE_MS 3000
 
 static void begin_transfer(struct core *core, uint64_t node)
 {
@@ -21,6 +23,7 @@ static void begin_transfer(struct core *core, uint64_t node)
     struct member_view view;
     transfer->source = node;
     transfer->full_pages_count = 0;
+    transfer->has_stream_failed = false;
     transfer->generation = member_find(core->members, node, &view) ? view.record->generation : 0;
     transfer->changed_boot_ms = core->now.boot_ms;
     if (transfer->older_sequence <= core->persisted_sequence)
@@ -43,6 +46,7 @@ static void note_page(struct core *core, bool is_full)
 {
     struct transfer_pace *transfer = &core->transfer;
     transfer->is_behind |= is_full && ++transfer->full_pages_count >= BEHIND_PAGES;
+    transfer->has_stream_failed = false;
     transfer->slack_ms = 4 * (core->now.boot_ms - transfer->waiting_boot_ms);
     transfer->waiting_boot_ms = core->now.boot_ms;
     if (core->persist_sequence == transfer->settled_sequence)
@@ -132,9 +136,22 @@ void transfers_take(struct core *core, uint64_t node, const struct address *addr
     note_digest(core, node, address, digest);
 }
 
+/* The fault that ended one transfer also fails the path probes of that time. If their reports ended
+ * the next transfers at once, each would have a page sent again. */
+static bool is_page_lost(const struct core *core)
+{
+    const struct transfer_pace *transfer = &core->transfer;
+    return transfer->has_stream_failed &&
+           (!transfer->is_unfinished ||
+            core->now.boot_ms >= transfer->changed_boot_ms + STALE_FAILURE_MS);
+}
+
 void transfers_stream_failed(struct core *core, uint64_t node)
 {
-    if (node != 0 && node == core->transfer.source)
+    if (node == 0 || node != core->transfer.source)
+        return;
+    core->transfer.has_stream_failed = true;
+    if (is_page_lost(core))
         end_transfer(core, true);
 }
 
@@ -149,7 +166,7 @@ static void continue_transfer(struct core *core)
     struct member_view view;
     const bool is_ready = store_transfer_state(core->store) == STORE_TRANSFER_READY;
     if (!member_find(core->members, transfer->source, &view) || !is_live_status(view.status) ||
-        view.record->generation != transfer->generation) {
+        view.record->generation != transfer->generation || is_page_lost(core)) {
         end_transfer(core, true);
     } else if (is_ready && transfer->older_sequence <= core->persisted_sequence) {
         buf_auto_t request = BUF_INIT;
