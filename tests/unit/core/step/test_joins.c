@@ -82,6 +82,29 @@ START_TEST(a_node_whose_transfer_has_failed_gets_no_vote)
 }
 END_TEST
 
+START_TEST(late_reports_of_failed_streams_repeat_no_pages)
+{
+    const struct event failure = {.kind = EVENT_STREAM_FAILED, .node = c.peers[0].node};
+    struct core_stats stats = {.objects = 0};
+    const size_t state_bytes = update(100, 30000, EVENT_STREAM);
+    cluster_run(&c, 5000);
+    cluster_start(&c, 1);
+    for (; stats.objects < 8; core_stats(c.peers[1].core, &stats))
+        cluster_run(&c, 1);
+    for (int ms = 0; ms < 2000; ms++) {
+        cluster_step(&c, 1, &failure);
+        /* No page arrives meanwhile. */
+        for (size_t i = 0; i < c.packets_count; i++)
+            if (c.packets[i].size_bytes > 30000)
+                c.packets[i].size_bytes = 0;
+        cluster_run(&c, 1);
+    }
+    cluster_run(&c, 5000);
+    ck_assert_uint_lt(c.peers[0].stream_bytes, state_bytes * 11 / 10);
+    ck_assert(core_has_synchronized(c.peers[1].core));
+}
+END_TEST
+
 START_TEST(a_part_of_the_state_completes_no_join_while_a_node_has_more)
 {
     interrupt_return();
@@ -237,6 +260,7 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, a_node_whose_transfer_has_failed_gets_no_vote);
+    tcase_add_test(tcase, late_reports_of_failed_streams_repeat_no_pages);
     tcase_add_test(tcase, a_part_of_the_state_completes_no_join_while_a_node_has_more);
     tcase_add_test(tcase, a_join_ends_although_every_transfer_is_long);
     tcase_add_test(tcase, a_new_node_is_spared_the_backlog_of_gossip);
