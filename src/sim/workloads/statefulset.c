@@ -25,13 +25,20 @@ void statefulset_apply(struct sim *sim, struct sim_node *node)
     char text[1024];
     uint32_t replicas = (uint32_t)prng_between(&sim->statefulset_prng, 1, MEMBERS_MAX);
     sim->sets_count += prng_below(&sim->statefulset_prng, 2) == 0;
+    /* The default wait outlasts most faults, so that no pod would move. */
+    const char *toleration =
+        sim->options.seed % 3 == 0
+            ? ""
+            : "{\"key\":\"node.kubernetes.io/unreachable\",\"operator\":\"Exists\","
+              "\"effect\":\"NoExecute\",\"tolerationSeconds\":0}";
     int size = snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"s\"},"
         "\"spec\":{\"replicas\":%u,\"podManagementPolicy\":\"%s\",\"selector\":{\"matchLabels\":{"
         "\"app\":\"s\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"s\"}},\"spec\":{"
-        "\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
-        replicas, sim->options.seed % 2 == 0 ? "Parallel" : "OrderedReady", sim->sets_count);
+        "\"tolerations\":[%s],\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
+        replicas, sim->options.seed % 2 == 0 ? "Parallel" : "OrderedReady", toleration,
+        sim->sets_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
     sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", KEY, node->index, replicas,
               sim->sets_count);
