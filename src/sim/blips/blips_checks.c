@@ -13,7 +13,9 @@
 /* The time to detect a death and start a spare, and the same for a pod that has waited. */
 #define SPARE_MS   6000
 #define REPLACE_MS 10000
-#define POLL_MS    250
+/* A workload may back off if a node dies this soon after starting one of its pods. */
+#define BLAMED_MS 60000
+#define POLL_MS   250
 /* Covers the longest toleration, followed by the longest backoff. */
 #define BLIPS_SETTLE_MS_MAX 800000
 
@@ -218,6 +220,10 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
 {
     const uint64_t died_ms = sim->now_ms;
     struct healing_time times[BLIP_ROLES_COUNT] = {0};
+    bool is_blamed[BLIP_ROLES_COUNT] = {false};
+    for (struct sim_pod *pod = sim_pods_first(victim); pod != NULL; pod = sim_pods_next(pod))
+        if (pod->blip.app != NULL && died_ms < pod->blip.started_ms + BLAMED_MS)
+            is_blamed[pod->blip.app->role] = true;
     node_power_off(sim, victim);
     BLIP_APPS_FOREACH (sim, app)
         if (!is_app_ready(sim, app, false))
@@ -230,6 +236,8 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
             struct healing_time *time = &times[app->role];
             if (time->max_ms == 0)
                 continue;
+            if (is_blamed[app->role] && sim_backs_off(sim))
+                time->max_ms += POLL_MS;
             const bool is_ready = is_app_ready(sim, app, false);
             if (is_ready ? passed_ms < time->min_ms : passed_ms - drift_ms > time->max_ms)
                 sim_break(sim, "invariant 307: %s is %s Ready %u ms after m%u died", app->name,
