@@ -216,6 +216,20 @@ static struct healing_time healing_time_of(const struct sim *sim, const struct b
                                  (is_short ? WAIT_MS_MIN : BLIP_OLD_MS) + replace_ms};
 }
 
+static bool app_backs_off(const struct sim *sim, const struct blip_app *app)
+{
+    char text[128];
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct core *core = sim->nodes[i].core;
+        const struct store_object *object = core != NULL ? core_get(core, app->key) : NULL;
+        for (uint32_t slot = 0; object != NULL && slot < app->replicas; slot++)
+            if (strstr(core_why_pending(core, object->uid, slot, text, sizeof(text)),
+                       "nodes died in a row") != NULL)
+                return true;
+    }
+    return false;
+}
+
 void blips_check_death(struct sim *sim, struct sim_node *victim)
 {
     const uint64_t died_ms = sim->now_ms;
@@ -236,7 +250,7 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
             struct healing_time *time = &times[app->role];
             if (time->max_ms == 0)
                 continue;
-            if (is_blamed[app->role] && sim_backs_off(sim))
+            if (is_blamed[app->role] && app_backs_off(sim, app))
                 time->max_ms += POLL_MS;
             const bool is_ready = is_app_ready(sim, app, false);
             if (is_ready ? passed_ms < time->min_ms : passed_ms - drift_ms > time->max_ms)
