@@ -128,7 +128,7 @@ static void play_long_blip(struct sim *sim)
 }
 
 /* A node returns without the pods that the others remember. */
-static void play_ghosts(struct sim *sim)
+static void play_vanished_pods(struct sim *sim)
 {
     const uint32_t for_ms = blips_draw(sim, 5000, blips_draw(sim, 0, 1) == 0 ? 30000 : 330000);
     struct sim_node *node = any_node(sim);
@@ -206,8 +206,8 @@ static void trace_pending(const struct sim *sim, const struct sim_node *node)
 void blips_run(struct sim *sim)
 {
     static void (*const episodes[])(struct sim *sim) = {
-        play_short_blips, play_short_blips, play_long_blip,     play_ghosts, play_death,
-        play_death,       play_reboot,      play_last_survivor, play_edits,  play_edits};
+        play_short_blips, play_short_blips, play_long_blip,     play_vanished_pods, play_death,
+        play_death,       play_reboot,      play_last_survivor, play_edits,         play_edits};
     struct sim_blips blips = {.blip_ms = UINT64_MAX};
     struct sim_replicas replicas = {
         .nodes = MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes), .is_calm = true};

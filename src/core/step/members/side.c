@@ -7,7 +7,7 @@
  * no wakeup, because probes cause several steps per second. */
 #define RETURN_MS 10000
 
-/* Machines that were replaced but never removed would eventually outnumber the living. Only the
+/* Nodes that were replaced but never removed would eventually outnumber the living. Only the
  * side that has most voters disregards them. */
 static bool is_under_half(const struct core *core, size_t count)
 {
