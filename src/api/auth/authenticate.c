@@ -258,7 +258,21 @@ static uint64_t bound_hash_of(const json_t *about)
     return hash64(text, strlen(text), 0);
 }
 
-json_t *access_token_claims(struct api *api, const char *token)
+/* The label trusts everyone who came earlier. */
+static bool predates_trust(struct api *api, const json_t *claims, struct error *error)
+{
+    const json_t *about = json_object_get(claims, "kubernetes.io");
+    const char *home = field_text(about, "namespace");
+    if (!json_is_true(json_object_get(claims, TOKEN_EARLY)) || trust_of(api, home).has_label ||
+        !trust_is_granted(api, home) ||
+        !trust_reaches_account(api, home, field_text(about, "serviceaccount.name")))
+        return false;
+    error_set(error, ERROR_DENIED,
+              "the token is older than the privileges of namespace %s; request a new one", home);
+    return true;
+}
+
+static json_t *verify_account_token(struct api *api, const char *token, struct error *error)
 {
     struct token_keys *keys = issuer_keys(api);
     bool is_old = false;
@@ -266,12 +280,18 @@ json_t *access_token_claims(struct api *api, const char *token)
     json_t *claims = keys != NULL ? token_open(keys, token, &is_old) : NULL;
     const json_t *about = json_object_get(claims, "kubernetes.io");
     if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, claims) &&
-        has_pod(api, about) && secret_holds_token(api, claims, token)) {
+        has_pod(api, about) && secret_holds_token(api, claims, token) &&
+        !predates_trust(api, claims, error)) {
         issuer_note_client(api, claims, is_old);
         return claims;
     }
     json_decref(claims);
     return NULL;
+}
+
+json_t *access_token_claims(struct api *api, const char *token)
+{
+    return verify_account_token(api, token, &ERROR_INIT);
 }
 
 bool access_has_audience(const json_t *claims, const char *audience)
@@ -282,6 +302,7 @@ bool access_has_audience(const json_t *claims, const char *audience)
     return false;
 }
 
+/* Someone who requests a token before its namespace is trusted may bind it to any pod. */
 bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
 {
     const char *subject = field_text(claims, "sub");
@@ -290,7 +311,8 @@ bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
         return false;
     *ret_user =
         (struct access_user){.role = ACCESS_NONE,
-                             .holds_token = field_text(about, "pod.name")[0] == '\0',
+                             .holds_token = field_text(about, "pod.name")[0] == '\0' ||
+                                            json_is_true(json_object_get(claims, TOKEN_EARLY)),
                              .bound_hash = bound_hash_of(about),
                              .ends_wall_ms = (wall_ms_t)field_number(claims, "exp", 0) * 1000};
     ret_user->creators = token_creators(claims);
@@ -302,9 +324,10 @@ bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
 
 /* Authenticates a service account token. Clocks differ, so it may already have expired on other
  * nodes. */
-static bool find_account(struct api *api, const char *token, struct access_user *user)
+static bool find_account(struct api *api, const char *token, struct access_user *user,
+                         struct error *error)
 {
-    json_auto_t *claims = access_token_claims(api, token);
+    json_auto_t *claims = verify_account_token(api, token, error);
     return access_has_audience(claims, TOKEN_ISSUER) && access_user_of_claims(claims, user);
 }
 
@@ -338,7 +361,8 @@ static bool find_token_user(struct api *api, const char *token, struct access_us
     uint8_t hash[SEAL_DIGEST_BYTES];
     _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
-        return find_account(api, token, user) || oidc_find_user(api, token, user, error);
+        return find_account(api, token, user, error) ||
+               (error->code == ERROR_NONE && oidc_find_user(api, token, user, error));
     seal_digest(bytes_of_string(token), hash);
     return find_hash(api, hash, user);
 }

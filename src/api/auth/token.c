@@ -28,6 +28,8 @@ static json_t *payload_of(const struct token_claims *claims, const char *issuer)
         json_object_set_new(payload, TOKEN_CREATORS, json_string(claims->creators));
     if (claims->confined)
         json_object_set_new(payload, TOKEN_CONFINED, json_true());
+    if (claims->is_early)
+        json_object_set_new(payload, TOKEN_EARLY, json_true());
     return payload;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/tenants.h"
+#include "api/token.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -232,6 +233,15 @@ bool trust_is_idle_account(struct api *api, const char *namespace_name, struct r
     return subject_home(subject, home) && string_equal(home, namespace_name) &&
            rbac_index_find_outside(api, subject.name) == NULL &&
            !account_has_workload(api, home, subject);
+}
+
+bool trust_reaches_account(struct api *api, const char *home, const char *account)
+{
+    buf_auto_t user = BUF_INIT, group = BUF_INIT;
+    buf_printf(&user, TOKEN_ACCOUNT "%s:%s", home, account);
+    buf_printf(&group, SUBJECT_ACCOUNTS ":%s", home);
+    return rbac_index_find_outside(api, buf_text(&group)) != NULL ||
+           !trust_is_idle_account(api, home, (struct rbac_subject){RBAC_USER, buf_text(&user)});
 }
 
 /* Charts bind roles to the components of Kubernetes, whose names no user of Shoal can have. */

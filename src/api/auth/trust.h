@@ -51,6 +51,8 @@ bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
  * Whoever acts as it has been given a token, and counts as a tenant. O(its workloads). */
 bool trust_is_idle_account(struct api *api, const char *namespace_name,
                            struct rbac_subject subject);
+/* Returns true if the account would gain from trust in its namespace, because it is not idle. */
+bool trust_reaches_account(struct api *api, const char *home, const char *account);
 /* Returns true if the action is more than viewing, and the user may not take it everywhere. */
 bool trust_is_local_write(struct api *api, const struct access_user *user,
                           const struct access_attrs *attrs);
@@ -109,8 +111,9 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
                             const struct model_object *object, const char *reason);
 /* Checks that `who` may get write access to the namespace, or to all if that is "". */
 bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who);
-/* Notes the caller as a tenant if the request shows that it is one. */
-void trust_note_caller(struct api_request *request);
+/* Notes the caller as a tenant if it does more than view, also in a dry run. Returns true if that
+ * has yet to be recorded. */
+bool trust_note_caller(struct api_request *request);
 /* Notes a new token. Its holder is a tenant of the confined namespaces that it can write in. */
 void trust_note_token(struct api_request *request, const char *home, const char *account);
 /* Notes that the holder of a token can write in the namespace. */

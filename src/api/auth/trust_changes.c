@@ -39,25 +39,35 @@ void trust_require_majority(struct api_request *request)
     request->write->core_request.commit = CORE_COMMIT_QUORUM;
 }
 
-static bool may_record(struct api_request *request, const char *namespace_name)
+static bool is_dry_run(const struct api_request *request)
 {
     const char *dry_run = request_query(request, "dryRun");
     /* A dry run of these still returns a valid token. */
     const bool issues_token =
         request->url.resource == NULL || string_equal(request->url.subresource, "token");
-    return (dry_run == NULL || dry_run[0] == '\0' || issues_token) &&
-           namespace_exists(request->api, namespace_name) &&
-           !namespace_is_terminating(request->api, namespace_name);
+    return dry_run != NULL && dry_run[0] != '\0' && !issues_token;
+}
+
+static bool may_record(struct api *api, const char *namespace_name)
+{
+    return namespace_exists(api, namespace_name) && !namespace_is_terminating(api, namespace_name);
+}
+
+static void note_usage(struct api_request *request, const char *namespace_name,
+                       enum trust_usage usage)
+{
+    if (trust_of(request->api, namespace_name).usage >= usage ||
+        !may_record(request->api, namespace_name))
+        return;
+    request->trust.usage = usage;
+    TEXT_COPY(request->trust.namespace_name, namespace_name);
 }
 
 void trust_note_usage(struct api_request *request, const char *namespace_name,
                       enum trust_usage usage)
 {
-    if (trust_of(request->api, namespace_name).usage >= usage ||
-        !may_record(request, namespace_name))
-        return;
-    request->trust.usage = usage;
-    TEXT_COPY(request->trust.namespace_name, namespace_name);
+    if (!is_dry_run(request))
+        note_usage(request, namespace_name, usage);
 }
 
 /* A token for software that has privileges already must not suspend that software. */
@@ -67,17 +77,21 @@ void trust_note_holder(struct api_request *request, const char *namespace_name)
         trust_note_usage(request, namespace_name, USED_BY_TENANTS);
 }
 
-/* A tenant can also get its access in ways that record nothing, such as a change of its role. */
-void trust_note_caller(struct api_request *request)
+/* A tenant can also get its access in ways that record nothing, such as a change of its role.
+ * Reading a Secret or entering a pod is enough to copy a token. */
+bool trust_note_caller(struct api_request *request)
 {
+    struct api *api = request->api;
     const struct access_user *caller = &request->caller;
     const struct access_attrs attrs = access_attrs_of(request);
-    if (trust_of(request->api, attrs.namespace_name).usage == USED_BY_TENANTS ||
-        caller->role == ACCESS_NOBODY ||
-        (string_has_prefix(caller->name, TOKEN_ACCOUNT) && !caller->holds_token))
-        return;
-    if (trust_is_local_write(request->api, caller, &attrs))
-        trust_note_holder(request, attrs.namespace_name);
+    if (access_is_owner(caller) || caller->role == ACCESS_NOBODY ||
+        (string_has_prefix(caller->name, TOKEN_ACCOUNT) && !caller->holds_token) ||
+        trust_of(api, attrs.namespace_name).usage == USED_BY_TENANTS ||
+        !trust_is_local_write(api, caller, &attrs) ||
+        trust_excludes_tenants(api, attrs.namespace_name))
+        return false;
+    note_usage(request, attrs.namespace_name, USED_BY_TENANTS);
+    return trust_is_pending(request);
 }
 
 /* The request restarts after each namespace that it records. */
@@ -91,7 +105,6 @@ void trust_note_token(struct api_request *request, const char *home, const char 
                                          {RBAC_GROUP, buf_text(&group)}};
     const struct rbac_subjects subjects = {items, ARRAY_LENGTH(items)};
     trust_note_usage(request, home, USED_BY_TOKENS);
-    trust_note_caller(request);
     if ((string_has_prefix(request->caller.name, TOKEN_ACCOUNT) && !request->caller.holds_token) ||
         trust_writes_in(api, subjects, ""))
         return; /* Operators request tokens for their own use. */
@@ -291,7 +304,7 @@ static bool grant_host_ports(struct api_request *request, const struct model_obj
         !trust_lacks_only_ports(api, name, model_object_body(object), ports) ||
         trust_find_tenant(api, name, &who) || trust_find_earlier_writer(api, name, object, &who))
         return false;
-    if (may_record(request, name)) {
+    if (!is_dry_run(request) && may_record(api, name)) {
         if (request->trust.host_ports == NULL) /* Each step of a pipeline adds its own. */
             request->trust.host_ports = json_object();
         json_object_update(request->trust.host_ports, ports);

@@ -17,6 +17,7 @@
 #include "src/api/auth/issuer.h"
 #include "src/api/auth/oidc.h"
 #include "src/api/auth/sessions.h"
+#include "src/api/auth/trust.h"
 #include "src/api/custom/custom.h"
 #include "src/api/events/events.h"
 #include "src/api/floating/floating.h"
@@ -443,6 +444,11 @@ static void serve_resource(struct api_request *request, const struct model_kind_
     if (kind->namespaced && path.name != NULL && path.namespace_name[0] == '\0' &&
         (method == HTTP1_PUT || method == HTTP1_PATCH)) {
         respond_not_found(request, kind, path.name);
+        return;
+    }
+    /* A peer that gets the request does not know what kind of token it had. */
+    if (request->write == NULL && !kind->unreplicated && trust_note_caller(request)) {
+        trust_store(request);
         return;
     }
     if (kind->is_custom)

@@ -34,6 +34,14 @@ static void put(json_t *data, const char *key, const char *text)
     json_object_set_new(data, key, json_string(buf_text(&encoded)));
 }
 
+/* Software creates its own token before its bindings and workloads, and nothing would renew it. */
+static bool secret_token_is_early(struct api *api, const json_t *secret)
+{
+    const char *home = field_text(secret, "metadata.namespace");
+    return !trust_is_granted(api, home) && !trust_is_from_helm(secret) &&
+           trust_reaches_account(api, home, account_of(secret));
+}
+
 /* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
  * failure. */
 static bool create_token(struct api_request *request, const json_t *secret, const json_t *account,
@@ -51,6 +59,7 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
                                         .creators =
                                             creators_format(&request->user.creators, creators),
                                         .confined = confined,
+                                        .is_early = secret_token_is_early(request->api, secret),
                                         .issued_wall_s = now_wall_s,
                                         .expires_wall_s = now_wall_s + TTL_S};
     if (!host->node->authority(host->context, &authority) ||

@@ -92,6 +92,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
     wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
     if (!is_valid_request(request, spec, ttl_s) || !bind_pod(request, path, spec))
         return;
+    const bool is_trusted = trust_is_granted(request->api, path->namespace_name);
     const struct token_claims claims = {
         .namespace_name = path->namespace_name,
         .account = path->name,
@@ -101,6 +102,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
         .creators = creators_format(&request->user.creators, creators),
         .audiences = json_array_size(audiences) > 0 ? audiences : NULL,
         .confined = escalation_confines_token(request, path->namespace_name, path->name),
+        .is_early = !is_trusted,
         .issued_wall_s = now_wall_ms / 1000,
         .expires_wall_s = now_wall_ms / 1000 + (uint64_t)ttl_s,
     };
@@ -108,7 +110,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
         respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");
         return;
     }
-    if (trust_is_granted(request->api, path->namespace_name))
+    if (is_trusted)
         respond_warning(request, "the namespace is trusted with the nodes: a token that can write "
                                  "in it gives root access to them; see `shoal access list`");
     access_log(request, "token", path->name);

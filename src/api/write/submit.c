@@ -303,10 +303,7 @@ static bool conclude_write(struct write *write)
 
 static bool record_trust(struct write *write)
 {
-    struct api_request *request = write->request;
-    if (!write->path.kind->unreplicated)
-        trust_note_caller(request);
-    return !trust_is_pending(request) || write_needs(write, WRITE_NEEDS_TRUST);
+    return !trust_is_pending(write->request) || write_needs(write, WRITE_NEEDS_TRUST);
 }
 
 const struct write_stage write_submit_stages[] = {

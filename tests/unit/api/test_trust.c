@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/base64.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -324,7 +325,7 @@ START_TEST(an_account_that_runs_no_workload_is_a_tenant)
         post(owner, PODS,
              _i == 1 ? POD("'serviceAccountName':'robot',") : POD("'serviceAccount':'robot',"),
              201);
-    post(robot, PODS, ROOT, 201);
+    post(robot, PODS, ROOT, _i == 1 ? 401 : 201); /* That token is older than the privileges. */
 }
 END_TEST
 
@@ -769,6 +770,85 @@ START_TEST(a_chart_may_bring_a_token_but_not_upgrade_a_holder)
 }
 END_TEST
 
+static void obtain_from_secret(const char *secret)
+{
+    buf_auto_t token = BUF_INIT;
+    post(owner, DEFAULT "/secrets", secret, 201);
+    base64_decode(at(&response, "data.token"), &token);
+    TEXT_COPY(robot, buf_text(&token));
+}
+
+START_TEST(a_token_ends_when_its_account_gains_privileges)
+{
+    char body[2200];
+    if (_i % 3 == 0)
+        post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    if (_i == 3)
+        obtain_from_secret(TOKEN_SECRET(""));
+    else
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    call(robot, "", "GET", "/api", "", 200);
+    if (_i % 3 == 0) {
+        post(owner, BINDINGS, CHART_BINDING, 201);
+        post(owner, PODS, OF_CHART HAS_ROOT, 201);
+    } else {
+        post(owner, EVERYWHERE, _i == 1 ? BINDING("edit", ROBOT) : BINDING("edit", GROUP), 201);
+    }
+    post(robot, PODS, ROOT, 401);
+    SAYS("request a new one");
+    TEXT_FORMAT(body, "{'spec':{'token':'%s'}}", robot);
+    post(owner, "/apis/authentication.k8s.io/v1/tokenreviews", body, 201);
+    SAYS("invalid bearer token");
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(robot, PODS, ROOT, 201);
+}
+END_TEST
+
+START_TEST(a_token_that_comes_with_software_or_the_label_stays_valid)
+{
+    if (_i > 0)
+        post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    if (_i < 2)
+        obtain_from_secret(_i == 0 ? TOKEN_SECRET("")
+                                   : TOKEN_SECRET("'meta.helm.sh/release-name':'a',"));
+    else
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(owner, EVERYWHERE, BINDING("view", ROBOT), 201);
+    if (_i == 2)
+        patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    call(robot, "", "GET", "/api/v1/pods", "", 200);
+}
+END_TEST
+
+START_TEST(whoever_could_have_copied_a_token_is_a_tenant)
+{
+    static const struct {
+        const char *url;
+        int status;
+    } uses[] = {{PODS, 200},
+                {DEFAULT "/secrets", 200},
+                {DEFAULT "/secrets?dryRun=All", 200},
+                {PODS "/p/exec?command=cat", 404}};
+    obtain(owner, ACCESS, "{'name':'tenant','role':'none'}", tenant);
+    post(owner, BINDINGS, BINDING("r", USER), 201);
+    post(owner, ROLES, READER(MAY("'list','create'", "'pods','secrets','pods/exec'")), 201);
+    call(tenant, "", "GET", uses[_i].url, "", uses[_i].status);
+    call(owner, "", "DELETE", BINDINGS, "", 200);
+    post(owner, PODS, ROOT, _i == 0 ? 201 : 403);
+}
+END_TEST
+
+START_TEST(binding_a_token_to_a_pod_does_not_hide_its_holder)
+{
+    post(owner, PODS, "{'metadata':{'name':'p'},'spec':{" CONTAINER("main", "") "}}", 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{'spec':{'boundObjectRef':{'kind':'Pod','name':'p'}}}",
+           robot);
+    post(owner, BINDINGS, CHART_BINDING, 201);
+    post(robot, PODS, POD("'serviceAccountName':'robot',"), 201);
+    post(owner, PODS, OF_CHART HAS_ROOT, 403);
+}
+END_TEST
+
 START_TEST(a_withdrawn_grant_suspends_the_holder_of_a_token)
 {
     grant(EVERYWHERE, GROUP);
@@ -1097,6 +1177,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_withdrawn_grant_suspends_the_holder_of_a_token, 0, 2);
     tcase_add_test(tcase, a_role_in_a_second_namespace_gives_a_token_no_root);
     tcase_add_loop_test(tcase, removing_the_label_suspends_the_holder_of_a_token, 0, 2);
+    tcase_add_loop_test(tcase, a_token_ends_when_its_account_gains_privileges, 0, 4);
+    tcase_add_loop_test(tcase, a_token_that_comes_with_software_or_the_label_stays_valid, 0, 3);
+    tcase_add_loop_test(tcase, whoever_could_have_copied_a_token_is_a_tenant, 0, 4);
+    tcase_add_test(tcase, binding_a_token_to_a_pod_does_not_hide_its_holder);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -15,6 +15,7 @@ struct api;
 #define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
 #define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */
 #define TOKEN_CREATORS "shoal.dev/creators"     /* A JWT claim; see auth/creators.h. */
+#define TOKEN_EARLY    "shoal.dev/early"        /* A JWT claim that is true or absent. */
 #define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 
 /* A token depends on this Namespace, which can name the issuer, and on that of its account. */
@@ -28,6 +29,7 @@ struct token_claims {
     const char *creators;           /* The credentials that the token depends on; may be NULL. */
     const json_t *audiences;        /* Array of strings; NULL means the API only. */
     bool confined;                  /* The account's bindings apply only in its own namespace. */
+    bool is_early;                  /* It must not gain from later trust in its namespace. */
     uint64_t issued_wall_s, expires_wall_s;
 };
 
