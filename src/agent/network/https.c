@@ -38,6 +38,9 @@ struct https_stream {
     struct dial *dial;              /* NULL once the job has ended. */
     struct http_stream *connection; /* Set while `poll` is open or closing. */
     uv_poll_t poll;
+    char *host;
+    struct api_server server; /* Its address is not set behind an HTTP proxy. */
+    bool must_check;          /* The address may have another owner than at the last request. */
     struct buf output;
     size_t sent_bytes; /* The part of `output` that has been sent. */
     bool paused;
@@ -109,6 +112,32 @@ static void check_endpoint(void *agent, void *argument)
     (void)outbound_check_endpoint(agent, &dial->address, &dial->error);
 }
 
+struct server_check {
+    struct api_server *server;
+    struct error *error;
+    int result;
+};
+
+static void check_new_server(void *owner, void *argument)
+{
+    struct agent *agent = owner;
+    struct server_check *check = argument;
+    outbound_locate_server(agent, check->server);
+    check->result = !agent->closing
+                        ? api_check_server(agent->api, check->server, check->error)
+                        : error_set(check->error, ERROR_UNAVAILABLE, "the agent is stopping");
+}
+
+/* A connection outlives the Service that it has reached, so a later check is not enough. */
+static int check_address(void *context, const struct address *address, struct error *error)
+{
+    struct https_stream *stream = context;
+    struct server_check check = {&stream->server, error, -1};
+    stream->server.address = *address;
+    jobs_call(stream->agent->jobs, check_new_server, &check);
+    return check.result;
+}
+
 static void dial_run(void *context)
 {
     struct https_stream *stream = context;
@@ -116,6 +145,8 @@ static void dial_run(void *context)
     struct http_tls *tls = NULL;
     struct http_request request = {.url = &dial->url,
                                    .scopes = ADDRESS_SCOPES_ALL,
+                                   .check_address = check_address,
+                                   .context = stream,
                                    .idle_timeout_ms = IDLE_TIMEOUT_MS,
                                    .cancelled = &stream->stopped};
     if (dial->endpoint.host[0] != '\0') {
@@ -168,6 +199,7 @@ static void free_if_unused(struct https_stream *stream)
         return;
     LIST_REMOVE(stream, entry);
     buf_fini(&stream->output);
+    mem_free(stream->host);
     mem_free(stream);
 }
 
@@ -244,6 +276,11 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     struct https_stream *stream = poll->data;
     struct error error = ERROR_INIT;
     uint8_t data[HTTP_STREAM_READ_BYTES_MIN];
+    if (stream->must_check && api_check_server(stream->agent->api, &stream->server, &error) < 0) {
+        end(stream, &error);
+        return;
+    }
+    stream->must_check = false;
     /* Reading reports the error of the socket. */
     send_output(stream);
     for (int i = 0; i < TRANSFERS_PER_TURN && !stream->stopped && !stream->paused; i++) {
@@ -273,6 +310,7 @@ static void dial_ended(void *context)
         ASSERT(uv_poll_init(stream->agent->loop, &stream->poll,
                             http_stream_fd(stream->connection)) == 0);
         stream->poll.data = stream;
+        stream->must_check = address_is_set(&stream->server.address);
         watch(stream);
     }
     dial_free(dial);
@@ -290,10 +328,12 @@ static int stream_open(void *context, const struct api_https_target *target,
     int result = agent->closing || agent->jobs == NULL
                      ? error_set(error, ERROR_UNAVAILABLE, "the agent is stopping or in safe mode")
                      : dial_init(stream->dial, agent, target, error);
+    stream->server.host = stream->host = mem_strdup(stream->dial->url.host);
     if (result == 0 && !jobs_start(agent->jobs, dial_run, dial_ended, stream))
         result = error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
     if (result < 0) {
         dial_free(stream->dial);
+        mem_free(stream->host);
         mem_free(stream);
         return -1;
     }
@@ -306,6 +346,8 @@ static void stream_write(void *context, void *handle, struct bytes data)
 {
     struct https_stream *stream = handle;
     buf_append_bytes(&stream->output, data);
+    if (stream->connection != NULL)
+        stream->must_check = address_is_set(&stream->server.address);
     watch(stream);
 }
 

@@ -19,12 +19,17 @@ static bool is_local(const struct address *address)
 {
     struct ifaddrs *all;
     bool found = false;
+    const bool is_ipv4 = address_is_ipv4(address);
     if (getifaddrs(&all) < 0)
         return true; /* If in doubt, treat the address as local, which is stricter. */
-    for (const struct ifaddrs *at = all; at != NULL && !found; at = at->ifa_next)
-        found = at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET &&
-                memcmp(&((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr,
-                       address->ip + 12, 4) == 0;
+    for (const struct ifaddrs *at = all; at != NULL && !found; at = at->ifa_next) {
+        const void *own = at->ifa_addr;
+        if (own == NULL || at->ifa_addr->sa_family != (is_ipv4 ? AF_INET : AF_INET6))
+            continue;
+        found = is_ipv4
+                    ? memcmp(&((const struct sockaddr_in *)own)->sin_addr, address->ip + 12, 4) == 0
+                    : memcmp(&((const struct sockaddr_in6 *)own)->sin6_addr, address->ip, 16) == 0;
+    }
     freeifaddrs(all);
     return found;
 }
@@ -44,24 +49,35 @@ static bool has_listener(const struct address *address)
     return taken;
 }
 
-static enum request_place locate(void *context, const struct address *address)
+/* Looks only at the records of the nodes. Sets `ret_pod_node` for REQUEST_POD_NETWORK. */
+static enum request_place locate_among_nodes(struct agent *agent, const struct address *address,
+                                             uint64_t *ret_pod_node)
 {
-    struct agent *agent = context;
     enum request_place place = REQUEST_OUTSIDE;
     CORE_MEMBERS_FOREACH (member, agent->core) {
         struct subnet pods;
         if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
             place = member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
-        } else if (place == REQUEST_OUTSIDE && subnet_decode(member->record->pod_subnet, &pods) &&
+        } else if ((place == REQUEST_OUTSIDE ||
+                    (place == REQUEST_POD_NETWORK && member->status == CORE_MEMBER_ALIVE)) &&
+                   address_is_ipv4(address) && subnet_decode(member->record->pod_subnet, &pods) &&
                    subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
             pods.network.ip[15]++; /* The gateway is the subnet's first address. */
             place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
                         ? REQUEST_RESERVED
                         : REQUEST_POD_NETWORK;
+            *ret_pod_node = member->node; /* A node may have taken over an earlier one's subnet. */
         }
         if (place == REQUEST_RESERVED)
             break;
     }
+    return place;
+}
+
+static enum request_place locate(void *context, const struct address *address)
+{
+    struct agent *agent = context;
+    const enum request_place place = locate_among_nodes(agent, address, &(uint64_t){0});
     if (place == REQUEST_POD_NETWORK || place == REQUEST_RESERVED)
         return place;
     if (address->port == PODNET_GOSSIP_PORT)
@@ -99,4 +115,14 @@ int outbound_check_endpoint(struct agent *agent, const struct address *to, struc
         return 0;
     return error_set(error, ERROR_DENIED, "the Service forwards to %s, which pods cannot reach",
                      address_format(to, text));
+}
+
+void outbound_locate_server(struct agent *agent, struct api_server *server)
+{
+    const struct address *to = &server->address;
+    server->pod_node = 0;
+    const enum request_place place = locate_among_nodes(agent, to, &server->pod_node);
+    server->is_node = place == REQUEST_OUTSIDE
+                          ? address_scope_of(to) == ADDRESS_SCOPE_LOOPBACK || is_local(to)
+                          : place != REQUEST_POD_NETWORK;
 }

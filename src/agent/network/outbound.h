@@ -2,6 +2,7 @@
 #ifndef SHOAL_AGENT_NETWORK_OUTBOUND_H
 #define SHOAL_AGENT_NETWORK_OUTBOUND_H
 
+#include "api/servers.h"
 #include "base/address.h"
 #include "base/error.h"
 
@@ -14,5 +15,7 @@ int outbound_route(struct agent *agent, const char *key, struct address *to, str
 /* Checks the endpoint of a Service that the API is about to call. Its owner must not gain access to
  * an address that no pod can reach. Call it on the event loop. Fails with ERROR_DENIED. */
 int outbound_check_endpoint(struct agent *agent, const struct address *to, struct error *error);
+/* Completes a server from its address. Call it on the event loop. */
+void outbound_locate_server(struct agent *agent, struct api_server *server);
 
 #endif

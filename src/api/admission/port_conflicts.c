@@ -20,6 +20,7 @@
 #include "shoal/majority.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/authorize.h"
+#include "src/api/auth/references.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"
@@ -244,7 +245,8 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
                    port);
 }
 
-/* On a port of the proxy, a Service would get the requests for the hosts of all namespaces. */
+/* On a port of the proxy, a Service would get the requests for the hosts of all namespaces. On
+ * that of a webhook, a tenant's Service would stop the calls to a node (api/servers.h). */
 static void check_service_port(struct write_check *check, enum model_protocol protocol,
                                uint16_t port)
 {
@@ -254,6 +256,12 @@ static void check_service_port(struct write_check *check, enum model_protocol pr
         buf_printf(&check->reason,
                    "port %u on the nodes serves the Ingresses of all namespaces; use an Ingress or "
                    "another port, or have a cluster administrator create the Service",
+                   port);
+    else if (protocol == MODEL_PROTOCOL_TCP && references_use_port(check->api, port) &&
+             is_confined_writer(check->api, check->user, check->namespace_name))
+        buf_printf(&check->reason,
+                   "port %u is that of a server that the cluster calls, such as a webhook; use "
+                   "another port",
                    port);
     else if (!service_may_return(check->api, check->namespace_name, protocol, port))
         check_port_is_free(check, protocol, port);

@@ -273,6 +273,11 @@ const char *references_find(struct api *api, const char *namespace_name)
     return key != NULL ? json_text(key) : NULL;
 }
 
+bool references_use_port(struct api *api, uint16_t port)
+{
+    return servers_use_port(core_services(api->host.core), stored_targets(api), port);
+}
+
 void references_on_change(struct api *api, struct bytes key)
 {
     for (size_t i = 0; i < references_count && api->referenced != NULL; i++)

@@ -5,6 +5,7 @@
 
 #include "api/api.h"
 #include "model/kind.h"
+#include "service/service.h"
 
 #define REFERENCES_SYSTEM_NAMESPACE "kube-system"
 
@@ -34,6 +35,8 @@ json_t *references_of_provider(struct api *api, struct bytes settings);
 /* Returns the key of an object through which the cluster relies on the namespace, or NULL. It is
  * valid until an object changes. */
 const char *references_find(struct api *api, const char *namespace_name);
+/* Returns true if the cluster calls a server on this TCP port, which may be one of a node. */
+bool references_use_port(struct api *api, uint16_t port);
 void references_on_change(struct api *api, struct bytes key);
 
 /* ---- servers.c. The keys of `targets` are results of `find`. */
@@ -41,5 +44,8 @@ void references_on_change(struct api *api, struct bytes key);
 json_t *servers_resolve(struct api *api, json_t *targets);
 /* Returns true if an Ingress, a Gateway or a route names the host of a target. */
 bool servers_are_claimed(json_t *targets, struct bytes body);
+bool servers_use_port(const struct services *services, json_t *targets, uint16_t port);
+/* Adds to the set `owners` the namespaces whose routes may get a request for the host. */
+void servers_add_route_owners(const struct services *services, const char *host, json_t *owners);
 
 #endif

@@ -136,7 +136,9 @@ static int connect_any(const struct http_request *request, struct conn *conn, st
     for (size_t i = 0; i < count; i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
         addresses[i].port = port;
-        if (check_scope(&addresses[i], request->scopes, error) < 0)
+        if (check_scope(&addresses[i], request->scopes, error) < 0 ||
+            (request->check_address != NULL &&
+             request->check_address(request->context, &addresses[i], error) < 0))
             continue;
         if (dial(conn, &addresses[i], port, error) == 0) {
             conn->scope = address_scope_of(&addresses[i]);

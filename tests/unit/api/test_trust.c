@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/servers.h"
 #include "base/array.h"
 #include "base/base64.h"
 #include "base/json_text.h"
@@ -898,41 +899,17 @@ static const struct {
     int status;
 } detours[] = {
     {"POST", MUTATORS, HOOKS("'url':'https://Hook.a.io./a'"), 201},
-    {"POST", MUTATORS, HOOKS("'url':'https://localhost:30443'"), 201},
-    {"POST", MUTATORS, HOOKS("'url':'https://127.0.0.1:5432/a'"), 201},
-    {"POST", MUTATORS, HOOKS(SERVER("kube-system")), 201},
     {"POST", MUTATORS, HOOKS("'url':'https://hook.b.io'"), 201},
-    {"POST", MUTATORS, HOOKS("'url':'https://localhost:81'"), 201},
-    {"POST", MUTATORS, HOOKS("'url':'https://192.0.2.9:5433'"), 201},
-    {"POST", "/apis/apiregistration.k8s.io/v1/apiservices",
-     "{'metadata':{'name':'v1.a.io'},'spec':{'group':'a.io','version':'v1',"
-     "'groupPriorityMinimum':1,'versionPriority':1," SERVER("kube-system") "}}",
-     201},
     {"PUT", "/shoal/v1/oidc", PROVIDER("hook.a.io"), 200},
     {"PUT", "/shoal/v1/oidc", PROVIDER("s.default.svc"), 200},
 };
 
-START_TEST(a_server_counts_however_it_is_reached)
+START_TEST(a_server_counts_by_its_name)
 {
     const bool is_tenant_first = _i % 2 == 0;
     const int i = _i / 2;
-    post(owner, PODS, PUBLISHES(5432), 201);
     post(owner, ROUTES, ROUTE("hook.a.io"), 201);
     post(owner, ROUTES, ROUTE("*.b.io"), 201);
-    grant(EVERYWHERE, GROUP);
-    post(owner, "/apis/shoal.dev/v1/addresspools",
-         "{'metadata':{'name':'p'},'spec':{'addresses':['192.0.2.9']}}", 201);
-    post(owner, DEFAULT "/services",
-         "{'metadata':{'name':'f'},'spec':{'type':'LoadBalancer','loadBalancerIP':'192.0.2.9',"
-         "'ports':[{'port':5433,'nodePort':30444}]}}",
-         201);
-    post(owner, DEFAULT "/services",
-         "{'metadata':{'name':'s'},'spec':{'type':'NodePort','ports':[{'port':443,'nodePort':30443}"
-         "]}}",
-         201);
-    post(owner, NAMESPACES "/kube-system/services",
-         "{'metadata':{'name':'s'},'spec':{'type':'ExternalName','externalName':'s.default.svc'}}",
-         201);
     post(owner, VALIDATORS, HOOKS("'url':'https://elsewhere.a.io:30443'"), 201);
     if (is_tenant_first)
         post(owner, ACCESS, TENANT, 200);
@@ -940,6 +917,134 @@ START_TEST(a_server_counts_however_it_is_reached)
          is_tenant_first ? 403 : detours[i].status);
     if (!is_tenant_first)
         post(owner, ACCESS, TENANT, 403);
+}
+END_TEST
+
+#define SERVICE(name, spec) "{'metadata':{'name':'" name "'},'spec':{" spec "}}"
+
+static const struct {
+    const char *address, *host;
+    enum { ELSEWHERE, ON_NODE, IN_SUBNET } place;
+    enum { REACHES_OTHERS, REACHES_DEFAULT, REACHES_NOBODY } result;
+} connections[] = {
+    {"10.200.0.7:443", "a", IN_SUBNET, REACHES_DEFAULT},
+    {"10.200.0.8:443", "a", IN_SUBNET, REACHES_NOBODY},
+    {"10.96.0.77:443", "a", ELSEWHERE, REACHES_DEFAULT},
+    {"10.96.0.78:443", "a", ELSEWHERE, REACHES_DEFAULT}, /* Written endpoints. */
+    {"10.96.0.79:443", "a", ELSEWHERE, REACHES_NOBODY},
+    {"192.0.2.9:5433", "a", ELSEWHERE, REACHES_DEFAULT},
+    {"192.0.2.9:5434", "a", ELSEWHERE, REACHES_NOBODY},
+    {"10.0.0.1:30443", "a", ON_NODE, REACHES_DEFAULT},
+    {"10.0.0.1:30445", "a", ON_NODE, REACHES_DEFAULT}, /* Just released. */
+    {"127.0.0.1:5432", "a", ON_NODE, REACHES_DEFAULT},
+    {"[::1]:81", "a", ON_NODE, REACHES_DEFAULT},
+    {"10.0.0.1:8000", "Hook.a.io.", ON_NODE, REACHES_DEFAULT},
+    {"10.0.0.1:8000", "a.b.b.io", ON_NODE, REACHES_DEFAULT},
+    {"10.0.0.1:8000", "other.b.io", ON_NODE, REACHES_OTHERS},
+    {"10.0.0.1:8000", "c.io", ON_NODE, REACHES_OTHERS},
+    {"10.0.0.1:8443", "hook.a.io", ON_NODE, REACHES_OTHERS},
+    {"198.51.100.1:30443", "hook.a.io", ELSEWHERE, REACHES_OTHERS},
+};
+
+static void add_servers(void)
+{
+    post(owner, NAMESPACES "/kube-system/services",
+         SERVICE("s", "'clusterIP':'10.96.0.78','ports':[{'port':443}]"), 201);
+    post(owner, NAMESPACES "/kube-system/endpoints",
+         "{'metadata':{'name':'s'},'subsets':[{'addresses':[{'ip':'10.200.0.7'}],"
+         "'ports':[{'port':443}]}]}",
+         201);
+    post(owner, "/apis/networking.k8s.io/v1/namespaces/kube-system/ingresses", ROUTE("other.b.io"),
+         201);
+    post(owner, PODS, PUBLISHES(5432), 201);
+    rig_skip(&rig, 2000);
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                        .ip = {[10] = 0xff, 0xff, 10, 200, 0, 7}});
+    post(owner, ROUTES, ROUTE("hook.a.io"), 201);
+    post(owner, ROUTES, ROUTE("*.b.io"), 201);
+    grant(EVERYWHERE, GROUP);
+    post(owner, "/apis/shoal.dev/v1/addresspools",
+         "{'metadata':{'name':'p'},'spec':{'addresses':['192.0.2.9']}}", 201);
+    post(owner, DEFAULT "/services",
+         SERVICE("f", "'type':'LoadBalancer','loadBalancerIP':'192.0.2.9','clusterIP':'10.96.0.77',"
+                      "'ports':[{'port':5433,'nodePort':30443}]"),
+         201);
+    post(owner, DEFAULT "/services",
+         SERVICE("old", "'type':'NodePort','ports':[{'port':1,'nodePort':30445}]"), 201);
+    call(owner, "", "DELETE", DEFAULT "/services/old", "", 200);
+    rig_skip(&rig, 2000);
+}
+
+START_TEST(the_cluster_calls_no_address_of_a_tenant)
+{
+    add_servers();
+    for (int round = 0; round < 3; round++) {
+        if (round == 1)
+            post(owner, ACCESS, TENANT, 200);
+        if (round == 2)
+            patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+        for (size_t i = 0; i < ARRAY_LENGTH(connections); i++) {
+            struct error error = ERROR_INIT;
+            struct api_server server = {.host = connections[i].host,
+                                        .is_node = connections[i].place == ON_NODE,
+                                        .pod_node =
+                                            connections[i].place == IN_SUBNET ? RIG_NODE : 0};
+            ck_assert(address_parse(connections[i].address, 0, &server.address, &error) == 0);
+            const bool is_rejected = connections[i].result == REACHES_NOBODY ||
+                                     (connections[i].result == REACHES_DEFAULT && round == 1);
+            ck_assert_msg((api_check_server(rig.api, &server, &error) < 0) == is_rejected,
+                          "row %zu, round %d: %s", i, round, error.message);
+        }
+    }
+}
+END_TEST
+
+#define ON_NODES(port) SERVICE("t", "'type':'LoadBalancer','ports':[{" port "}]")
+
+START_TEST(a_tenant_cannot_stop_the_calls_to_a_process_of_the_host)
+{
+#define SYSTEM NAMESPACES "/kube-system"
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, MUTATORS,
+         _i == 0   ? HOOKS("'url':'https://n2:9443'")
+         : _i == 1 ? HOOKS("'service':{'namespace':'kube-system','name':'s','port':9443}")
+                   : HOOKS(SERVER("kube-system")),
+         201);
+    post(owner, SYSTEM "/services",
+         _i == 1 ? SERVICE("s", "'type':'ExternalName','externalName':'n2'")
+                 : SERVICE("s", "'ports':[{'port':443}]"),
+         201);
+    if (_i == 2)
+        post(owner, SYSTEM "/endpoints",
+             "{'metadata':{'name':'s'},'subsets':[{'addresses':[{'ip':'10.0.0.2'}],"
+             "'ports':[{'port':9443}]}]}",
+             201);
+    rig_skip(&rig, 2000);
+    post(tenant, DEFAULT "/services", ON_NODES("'port':9443"), 403);
+    SAYS("that the cluster calls");
+    post(tenant, DEFAULT "/services", ON_NODES("'port':9443,'protocol':'UDP'"), 201);
+}
+END_TEST
+
+START_TEST(a_tenant_cannot_stop_the_calls_to_a_pod_of_the_host)
+{
+    struct api_server server = {.host = "a", .is_node = true};
+    ck_assert(address_parse("10.0.0.1:9443", 0, &server.address, &ERROR_INIT) == 0);
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, DEFAULT "/services", ON_NODES("'port':9443"), 201);
+    ck_assert(api_check_server(rig.api, &server, &ERROR_INIT) < 0);
+    post(owner, SYSTEM "/services", SERVICE("s", "'selector':{'a':'b'},'ports':[{'port':9443}]"),
+         201);
+    post(owner, SYSTEM "/pods",
+         "{'metadata':{'name':'p','labels':{'a':'b'}},'spec':{'hostNetwork':true," CONTAINER(
+             "main", "") "}}",
+         201);
+    rig_skip(&rig, 2000);
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                        .ready = true,
+                                        .ip = {[10] = 0xff, 0xff, 10, 0, 0, 1}});
+    rig_skip(&rig, 2000);
+    ck_assert(api_check_server(rig.api, &server, &ERROR_INIT) == 0);
 }
 END_TEST
 
@@ -1169,7 +1274,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_earlier_chart_does_not_block_a_later_one, 0, 4);
     tcase_add_loop_test(tcase, deleting_the_role_of_a_grant_gives_no_trust, 0, 2);
     tcase_add_loop_test(tcase, the_holder_of_a_token_gains_no_later_privilege, 0, 2);
-    tcase_add_loop_test(tcase, a_server_counts_however_it_is_reached, 0, 2 * ARRAY_LENGTH(detours));
+    tcase_add_loop_test(tcase, a_server_counts_by_its_name, 0, 2 * ARRAY_LENGTH(detours));
     tcase_add_loop_test(tcase, a_tenant_cannot_claim_a_host_that_the_cluster_calls, 0, 2);
     tcase_add_test(tcase, a_gateway_route_cannot_claim_such_a_host);
     tcase_add_loop_test(tcase, the_holder_of_a_token_stays_a_tenant, 0, 5);
@@ -1181,6 +1286,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_token_that_comes_with_software_or_the_label_stays_valid, 0, 3);
     tcase_add_loop_test(tcase, whoever_could_have_copied_a_token_is_a_tenant, 0, 4);
     tcase_add_test(tcase, binding_a_token_to_a_pod_does_not_hide_its_holder);
+    tcase_add_test(tcase, the_cluster_calls_no_address_of_a_tenant);
+    tcase_add_loop_test(tcase, a_tenant_cannot_stop_the_calls_to_a_process_of_the_host, 0, 3);
+    tcase_add_test(tcase, a_tenant_cannot_stop_the_calls_to_a_pod_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -19,7 +19,8 @@ struct api_https_target {
 
 struct api_host_https {
     /* Starts to connect. Data may be written at once. The callbacks run from the event loop, never
-     * from inside these functions. There is no overall timeout. */
+     * from inside these functions. There is no overall timeout. A stream ends
+     * instead of sending data to a server that `api_check_server` rejects. */
     int (*open)(void *context, const struct api_https_target *target,
                 const struct api_dial_callbacks *callbacks, void **ret_stream, struct error *error);
     void (*write)(void *context, void *stream, struct bytes data);

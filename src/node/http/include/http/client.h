@@ -36,6 +36,9 @@ struct http_request {
     unsigned int scopes;  /* Bitmask of allowed address scopes. */
     /* If set, the client connects here instead of resolving the URL's host or using a proxy. */
     const struct address *address;
+    /* If set, the client tries only the server's addresses for which this returns 0. */
+    int (*check_address)(void *context, const struct address *address, struct error *error);
+    void *context;
     /* An already connected socket, which the client uses and then closes, or 0. */
     int connected_fd;
     uint32_t idle_timeout_ms; /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
