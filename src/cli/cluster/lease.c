@@ -184,9 +184,9 @@ const struct cli_command command_lease_reset = {
         "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
         "permanently lost, never during a partition. State known only to them is gone.\n"
         "\n"
-        "Lost voters that start without reaching this node grant leases again. If they are a\n"
-        "majority, you must therefore name them with --off-for-good. For the first 10 minutes,\n"
-        "name every node that is down, because it may still rely on a lease that they granted.",
+        "Lost voters that start without reaching this node grant leases again, and any node that\n"
+        "is cut off may still rely on a lease that they granted. You must therefore name every\n"
+        "node that is down with --off-for-good.",
     .examples = "shoal lease reset --voters-are-lost --off-for-good=m1,m3",
     .options = reset_options,
     .remote = true,

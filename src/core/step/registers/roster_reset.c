@@ -47,18 +47,6 @@ static bool may_lease_last(const struct core *core, boot_ms_t since_boot_ms)
            max_u64(since_boot_ms, core->start_boot_ms) + lease_expired_ms(REGISTER_LEASE_MS_MAX);
 }
 
-/* Returns true if a lease that the lost voters have extended may not have expired yet. */
-static bool may_leases_remain(const struct core *core, const struct register_quorum *quorum)
-{
-    for (size_t i = 0; i < quorum->targets_count; i++) {
-        struct member_view view;
-        if (member_find(core->members, quorum->targets[i], &view) && !view.self &&
-            view.status != MEMBER_ALIVE && may_lease_last(core, view.since_boot_ms))
-            return true;
-    }
-    return false;
-}
-
 /* Appends the absent nodes without a vote. Returns true if `off` has all of them. */
 static bool name_holders(const struct core *core, struct bytes off, struct buf *names)
 {
@@ -79,13 +67,13 @@ static bool name_holders(const struct core *core, struct bytes off, struct buf *
     return are_off;
 }
 
-/* Appends the names of the absent nodes that matter. Returns true if they could form a majority or
- * hold a lease, and `off` lacks one of them. */
+/* Appends the names of the absent nodes that matter. Returns true if `off` lacks one of them.
+ * However long they have been silent, they may have extended leases behind a partition until now.
+ */
 static bool needs_confirmation(const struct core *core, struct bytes off, struct buf *names)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     struct register_quorum quorum;
-    uint32_t absent = 0;
     bool are_off = true;
     if (core->sole_voter.state == SOLE_VOTER_WAITING && core->sole_voter.peer != 0) {
         name_if_absent(core, core->sole_voter.peer, names); /* It may be the voter now. */
@@ -97,15 +85,10 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
         name_if_absent(core, quorum.targets[i], &name);
         if (name.size_bytes == 0)
             continue;
-        absent |= register_quorum_bit(&quorum, quorum.targets[i]);
         are_off = are_off && names_voter(off, buf_text(&name));
         buf_printf(names, "%s%s", names->size_bytes > 0 ? "," : "", buf_text(&name));
     }
-    if (may_leases_remain(core, &quorum))
-        return !name_holders(core, off, names) || !are_off;
-    /* In a joint roster, a majority of the old voters alone can return to the old roster. */
-    return !are_off &&
-           2 * register_quorum_count(absent & quorum.voters_mask) > roster->voters_count;
+    return !name_holders(core, off, names) || !are_off;
 }
 
 /* The others may also be behind a partition that this node has noticed only in part. A node that is

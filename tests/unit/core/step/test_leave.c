@@ -285,8 +285,8 @@ START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
 }
 END_TEST
 
-/* One of the three lost nodes has no vote, and may be running behind a partition. */
-START_TEST(a_reset_names_or_outwaits_every_possible_holder)
+/* One of the three lost nodes has no vote. All may still be running behind a partition. */
+START_TEST(a_reset_names_every_possible_holder)
 {
     size_t survivor = 0;
     start(4);
@@ -295,10 +295,10 @@ START_TEST(a_reset_names_or_outwaits_every_possible_holder)
     for (size_t i = 0; i < 4; i++)
         if (i != survivor)
             cluster_kill(&c, i);
-    for (size_t count = 3; count >= 2; count--) {
+    for (size_t i = 0; i < 2; i++) {
         cluster_run(&c, 590000);
         const char *off = strstr(reset_voters(survivor, "")->text, "--off-for-good=") + 15;
-        ck_assert_uint_eq(strlen(off) + 1, count * strlen("m0,"));
+        ck_assert_uint_eq(strlen(off) + 1, 3 * strlen("m0,"));
     }
 }
 END_TEST
@@ -605,7 +605,7 @@ int main(void)
     tcase_add_test(tcase, the_only_voter_hands_over_if_its_runtime_is_stuck);
     tcase_add_test(tcase, a_dead_node_does_not_reduce_the_voters);
     tcase_add_loop_test(tcase, only_two_nodes_get_a_notice, 1, 4);
-    tcase_add_test(tcase, a_reset_names_or_outwaits_every_possible_holder);
+    tcase_add_test(tcase, a_reset_names_every_possible_holder);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
