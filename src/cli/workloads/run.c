@@ -52,6 +52,9 @@ static const struct cli_option options[] = {
     {.name = "memory", .value = "SIZE", .help = "Memory for each pod, such as 16Gi"},
     {.name = "volume", .value = "PVC:PATH", .help = "Mount an existing PVC", .repeatable = true},
     {.name = "priority-class", .value = "NAME", .help = "PriorityClass of the pods"},
+    {.name = "toleration-seconds",
+     .value = "SECONDS",
+     .help = "How long the pods wait for an unreachable node"},
     /* The options between this one and --service require it. */
     {.name = "image", .value = "IMAGE", .help = "Run a Job on a copy of the current directory"},
     {.name = "nodes", .value = "COUNT", .help = "Start one pod on each of this many nodes"},
@@ -173,6 +176,21 @@ static int add_resources(const struct cli_arguments *arguments, json_t *pod, str
     return 0;
 }
 
+static int add_toleration(const char *text, json_t *pod, struct error *error)
+{
+    char *end = NULL;
+    if (text == NULL)
+        return 0;
+    const json_int_t seconds = strtoll(text, &end, 10);
+    if (end == text || *end != '\0' || seconds < 0)
+        return error_set(error, ERROR_INVALID,
+                         "--toleration-seconds must be a number of seconds, not '%.60s'", text);
+    return json_object_set_new(field_at(pod, "spec"), "tolerations",
+                               json_pack("[{s:s, s:s, s:s, s:I}]", "key",
+                                         "node.kubernetes.io/unreachable", "operator", "Exists",
+                                         "effect", "NoExecute", "tolerationSeconds", seconds));
+}
+
 /* Applies the options that images and services have in common. */
 static int complete_pod(const struct running *running, json_t *pod, struct error *error)
 {
@@ -192,7 +210,8 @@ static int complete_pod(const struct running *running, json_t *pod, struct error
         return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
     if (name != NULL)
         json_object_del(field_at(pod, "metadata"), "generateName");
-    if (add_resources(arguments, pod, error) < 0)
+    if (add_resources(arguments, pod, error) < 0 ||
+        add_toleration(cli_value(arguments, "toleration-seconds"), pod, error) < 0)
         return -1;
     return json_object_update_new(container,
                                   json_pack("{s:O, s:O, s:b, s:b, s:b}", "env", env, "ports", ports,
@@ -279,18 +298,27 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
     }
 }
 
-/* Follows the created pod to its end, and returns its exit code. */
+/* Follows the created pod to its end, and returns its exit code. A pod outlives the connection to
+ * it, which the restart of an agent or a network outage can end. */
 static int finish_pod(struct running *running, bool deletes)
 {
     struct error error = ERROR_INIT;
     int code = RUN_CODE_NOT_RUN;
     client_catch_signals(running->pod.client);
-    if (own_pod_await_start(&running->pod, 0, &error) < 0 || follow(running, &error) < 0 ||
-        await_exit(running, &code, &error) < 0) {
+    const bool has_started = own_pod_await_start(&running->pod, 0, &error) == 0;
+    if (!has_started || follow(running, &error) < 0 || await_exit(running, &code, &error) < 0) {
         if (client_is_interrupted(running->pod.client))
             code = RUN_CODE_INTERRUPTED;
         else
             cli_fail(running->pod.cli, &error);
+        if (has_started && (error.code == ERROR_UNAVAILABLE || error.code == ERROR_TIMEOUT ||
+                            error.code == ERROR_IO)) {
+            fprintf(running->pod.cli->io.err,
+                    "The pod was not deleted, and may still run. To follow it, run: shoal logs -f "
+                    "%s -n %s\n",
+                    buf_text(&running->pod.name), running->pod.namespace_name);
+            return code;
+        }
     }
     if (deletes && own_pod_delete(&running->pod, &error) < 0)
         cli_fail(running->pod.cli, &error);
@@ -447,7 +475,7 @@ const struct cli_command command_run = {
     .description =
         "Starts a pod on any node, prints its output, deletes it and exits with its exit code.\n"
         "Ctrl-C terminates the pod. Arguments replace the image's CMD. The exit code is 125 if\n"
-        "the container could not be run.\n"
+        "the container could not be run, or if the connection is lost, which leaves the pod.\n"
         "With --image, sends the current directory to /workspace and queues a Job, which resumes\n"
         "if it is displaced. Only what it writes to /results is kept, in one PVC for each node.\n"
         "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"

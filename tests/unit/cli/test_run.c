@@ -17,7 +17,9 @@ START_TEST(a_dry_run_prints_the_objects)
     EXPECT_HAS(run.out, "- torchrun");
     EXPECT_HAS(run.out, "PET_NPROC_PER_NODE");
     fake_run_fini(&run);
-    run = FAKE_RUN_ALONE("run", "--dry-run", "--nodes=2", "--volume=nfs:/results", "--image=i");
+    run = FAKE_RUN_ALONE("run", "--dry-run", "--nodes=2", "--volume=nfs:/results",
+                         "--toleration-seconds=15", "--image=i");
+    EXPECT_HAS(run.out, "tolerationSeconds: 15");
     EXPECT_HAS(run.out, "claimName: nfs");
     EXPECT_HAS_NOT(run.out, "results-");
     fake_run_fini(&run);
@@ -27,6 +29,7 @@ END_TEST
 static const char *const mistakes[][3] = {
     {"--nodes=2", "i", "--nodes requires --image"},
     {"--nodes=0", "--image=i", "--nodes must be"},
+    {"--toleration-seconds=1m", "--image=i", "must be a number of seconds"},
     {"-i", "--image=i", "cannot be combined"},
     {"--volume=./a:/a", "--image=i", "must be PVC:PATH"},
     {"--volume=a:/a:ro", "--image=i", "must be PVC:PATH"},
@@ -81,6 +84,20 @@ START_TEST(the_result_survives_a_restart_of_the_agent)
 }
 END_TEST
 
+START_TEST(a_pod_outlives_the_connection_to_its_node)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 201, .body = "{\"metadata\":{\"name\":\"p\"}}"},
+        {.status = 200, .body = "{\"status\":{\"phase\":\"Running\"}}"},
+        {.body = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", .hang_up = true},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "i");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "shoal logs -f p -n default");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/run");
@@ -89,6 +106,7 @@ int main(void)
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
+    tcase_add_test(tcase, a_pod_outlives_the_connection_to_its_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

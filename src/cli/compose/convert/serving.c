@@ -98,6 +98,13 @@ void serving_priority(struct service *service, json_t *value, const struct model
     put(service->pod, "priorityClassName", json_incref(value));
 }
 
+void serving_toleration(struct service *service, json_t *value, const struct model_path *path)
+{
+    put(service->pod, "tolerations",
+        json_pack("[{s:s, s:s, s:s, s:O}]", "key", "node.kubernetes.io/unreachable", "operator",
+                  "Exists", "effect", "NoExecute", "tolerationSeconds", value));
+}
+
 static json_t *requests_metric(const struct service *service)
 {
     char backend[NAME_BYTES_MAX];

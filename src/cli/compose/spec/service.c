@@ -251,6 +251,7 @@ static const struct spec_field extension[] = {
     {MAP("source", source_volume, SINGLE), .identify = identify_target,
      HONORED(serving_sources, "one [source volume](../how-to/models.md) or a list")},
     {IS("time_zone", TEXT, 0), HONORED(NULL, "the time zone of the schedule; the default is UTC")},
+    {IS("toleration_seconds", INTEGER, ZERO), HONORED(serving_toleration, "how long a pod [waits for an unreachable node](../concepts/failures.md#change-or-end-the-wait)")},
     {.name = NULL},
 };
 
