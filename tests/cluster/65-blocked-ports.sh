@@ -34,6 +34,25 @@ case_a_blocked_protocol_stops_no_write_or_lease() {
     done
 }
 
+# There are enough namespaces that m3 enforces the quotas of some.
+case_a_blocked_link_stops_no_write_under_a_quota() {
+    local number writers=()
+    given_disposable_cluster
+    for number in {1..24}; do
+        say "---"$'\n'"{apiVersion: v1, kind: Namespace, metadata: {name: n$number}}"
+        say "---"$'\n'"{apiVersion: v1, kind: ResourceQuota, metadata: {name: q, namespace: n$number}, spec: {hard: {secrets: 1}}}"
+    done | machine_exec m1 shoal apply -f -
+    await_replication
+    _block m1 "ip saddr $(machine_address m3) drop; ip daddr $(machine_address m3)"
+    for number in {1..24}; do
+        machine_exec m1 shoal create secret generic s --from-literal a=b -n "n$number" &
+        writers+=($!)
+    done
+    for number in "${writers[@]}"; do wait "$number"; done
+    expect_fail 1 machine_exec m1 shoal create secret generic t --from-literal a=b -n n1
+    expect_match "the reason" "exceeded quota" "$output"
+}
+
 case_a_node_that_accepts_no_connections_cannot_join() {
     given_cluster
     _block m6 "ip daddr $(machine_address m6) tcp dport 7600"

@@ -9,7 +9,14 @@
 struct peer {
     struct net_tunnel *tunnel;
     struct api_peer_callbacks callbacks;
+    bool has_opened;
 };
+
+static void peer_on_open(void *context, struct net_tunnel *tunnel, const struct seal_peer *other)
+{
+    struct peer *peer = context;
+    peer->has_opened = true;
+}
 
 static void peer_on_data(void *context, struct net_tunnel *tunnel, struct bytes data)
 {
@@ -33,6 +40,11 @@ static void peer_on_closed(void *context, struct net_tunnel *tunnel, const struc
 {
     struct peer *peer = context;
     struct api_peer_callbacks callbacks = peer->callbacks;
+    struct error unreached = ERROR_INIT;
+    if (error != NULL && !peer->has_opened) {
+        error_set(&unreached, ERROR_NOT_FOUND, "%s", error->message);
+        error = &unreached;
+    }
     mem_free(peer);
     callbacks.on_closed(callbacks.context, error);
 }
@@ -51,6 +63,7 @@ static int host_peer_open(void *context, uint64_t node, const struct api_peer_ca
     peer->callbacks = *callbacks;
     const struct net_tunnel_callbacks tunnel = {
         .context = peer,
+        .on_open = peer_on_open,
         .on_data = peer_on_data,
         .on_eof = peer_on_eof,
         .on_writable = peer_on_writable,

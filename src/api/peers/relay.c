@@ -18,6 +18,7 @@ struct relay {
     uint64_t node;
     /* Called instead of a 502 if the node sends no response. May be NULL. */
     void (*fall_back)(struct api_request *request);
+    bool runs_once;               /* `fall_back` applies only if the node has received nothing. */
     void *peer;                   /* NULL once it has closed. */
     char status[SWITCHING_BYTES]; /* The first bytes of the response. */
     size_t status_bytes;
@@ -90,7 +91,8 @@ static void relay_on_closed(void *context, const struct error *error)
     relay->peer = NULL;
     if (relay->status_bytes > 0)
         respond_raw_end(request);
-    else if (relay->fall_back != NULL)
+    else if (relay->fall_back != NULL &&
+             (!relay->runs_once || (error != NULL && error->code == ERROR_NOT_FOUND)))
         relay->fall_back(request);
     else
         respond_failure(request, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
@@ -108,7 +110,7 @@ struct peer_target relay_target(const struct api_request *request)
 }
 
 static void begin(struct api_request *request, uint64_t node, const char *who,
-                  void (*fall_back)(struct api_request *request))
+                  void (*fall_back)(struct api_request *request), bool runs_once)
 {
     struct error error = ERROR_INIT;
     if (request->client.from_peer) {
@@ -127,6 +129,7 @@ static void begin(struct api_request *request, uint64_t node, const char *who,
     relay->who = who;
     relay->node = node;
     relay->fall_back = fall_back;
+    relay->runs_once = runs_once;
     buf_init(&relay->early, EARLY_BYTES_MAX);
     const struct api_peer_callbacks callbacks = {
         .context = relay,
@@ -142,12 +145,12 @@ static void begin(struct api_request *request, uint64_t node, const char *who,
 
 void relay(struct api_request *request, uint64_t node, const char *who)
 {
-    begin(request, node, who, NULL);
+    begin(request, node, who, NULL, true);
 }
 
-void relay_or_restart(struct api_request *request, uint64_t node, const char *who)
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat)
 {
-    begin(request, node, who, request_restart);
+    begin(request, node, who, request_restart, !may_repeat);
 }
 
 static bool is_live(const struct api *api, uint64_t node)
@@ -174,7 +177,7 @@ bool relay_while_live(struct api_request *request, uint64_t node,
 {
     if (request->client.from_peer || !is_live(request->api, node))
         return false;
-    begin(request, node, "the node", fall_back);
+    begin(request, node, "the node", fall_back, false);
     request->pending.due = check_liveness;
     request->pending.due_boot_ms = api_now(request->api).boot_ms + LIVENESS_CHECK_MS;
     return true;

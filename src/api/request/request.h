@@ -335,9 +335,10 @@ bool body_preconditions(struct api_request *request, const json_t *json,
  * relays all traffic in both directions. `who` describes the node in errors and must outlive the
  * request. */
 void relay(struct api_request *request, uint64_t node, const char *who);
-/* Like `relay`, for a request that may be repeated. If the node sends no response, this node calls
- * `request_restart`. */
-void relay_or_restart(struct api_request *request, uint64_t node, const char *who);
+/* Like `relay`, but calls `request_restart` if this node cannot connect to the other one. With
+ * `may_repeat`, it also does so if that node may have received the request, but sends no response.
+ */
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat);
 /* Like `relay`, but the response ends when the node is declared dead. If the node sends no
  * response, this node calls `fall_back`. Returns false, and does nothing, if the node is not live
  * or the request has been forwarded before. */

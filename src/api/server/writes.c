@@ -119,15 +119,14 @@ static void await_copy(struct write *write)
         pending_fetch_key(write->request, &key);
 }
 
-/* A write that may proceed without the coordinator of its object may also do so without this. */
+/* One blocked link must not stop writes, so this node checks the quotas if it cannot connect. Only
+ * a plain apply may run twice. */
 static void forward_write(struct write *write)
 {
     static const char who[] = "the node that enforces the namespace's quotas";
     write->has_forwarded = true;
-    if (write->core_request.commit == CORE_COMMIT_PREFER_COORDINATED)
-        relay_or_restart(write->request, write->quota_coordinator, who);
-    else
-        relay(write->request, write->quota_coordinator, who);
+    relay_or_restart(write->request, write->quota_coordinator, who,
+                     write->core_request.commit == CORE_COMMIT_PREFER_COORDINATED);
 }
 
 static void poll_quota_turn(void *state)

@@ -480,6 +480,22 @@ START_TEST(only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace)
 }
 END_TEST
 
+START_TEST(a_node_that_cannot_connect_to_the_coordinator_checks_the_quota)
+{
+    struct rig_connection connection;
+    rig.host.peers.open = tunnel_open;
+    rig.host.peers.write = tunnel_write;
+    create_quota(PEER_NODE);
+    begin(&connection, "POST", url, JSON, "{metadata: {name: a}}");
+    tunnel.on_closed(tunnel.context, &(struct error){.code = ERROR_NOT_FOUND});
+    api_flush(rig.api);
+    finish(&connection, 20, 201);
+    ck_assert_ptr_nonnull(strstr(response.head, "quotas by itself"));
+    expect("POST", url, JSON, "{metadata: {name: b}}", 403);
+    buf_fini(&forwarded);
+}
+END_TEST
+
 /* ---- Events */
 
 static void tunnel_close(void *context, void *handle)
@@ -696,6 +712,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_status_that_only_the_coordinator_has_is_a_conflict, 0, 4);
     tcase_add_loop_test(tcase, a_status_write_that_changes_nothing_here_asks_the_coordinator, 0, 4);
     tcase_add_test(tcase, concurrent_writes_do_not_share_the_last_unit_of_a_quota);
+    tcase_add_test(tcase, a_node_that_cannot_connect_to_the_coordinator_checks_the_quota);
     tcase_add_test(tcase, only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace);
     tcase_add_loop_test(tcase, a_write_of_an_event_survives_a_fault_of_its_holder, 0,
                         HOLDER_FAULTS_COUNT);

@@ -8,9 +8,9 @@ struct api_peer_callbacks {
     void *context;
     void (*on_data)(void *context, struct bytes data);
     void (*on_writable)(void *context);
-    void (*on_closed)(void *context,
-                      /* The final callback; `error` is NULL on a clean close. */
-                      const struct error *error);
+    /* The final callback. `error` is NULL on a clean close, and ERROR_NOT_FOUND if the stream never
+     * opened, so that the node has received nothing. */
+    void (*on_closed)(void *context, const struct error *error);
 };
 
 struct api_host_peers {
