@@ -67,6 +67,21 @@ static void persist(struct cluster *cluster, struct peer *peer)
     peer->persisted_due_ms = cluster->now_ms + 2 + peer->disk_extra_ms;
 }
 
+static void keep_on_disk(struct peer *peer, const struct effect *effect)
+{
+    size_t at = 0;
+    while (at < peer->disk_count && (peer->disk[at].table != effect->table ||
+                                     !bytes_equal(bytes_of_buf(&peer->disk[at].key), effect->key)))
+        at++;
+    if (at == peer->disk_count) {
+        MEM_GROW(peer->disk, peer->disk_count, peer->disk_capacity);
+        peer->disk[peer->disk_count++] = (struct disk_record){.table = effect->table};
+        buf_append_bytes(&peer->disk[at].key, effect->key);
+    }
+    buf_fini(&peer->disk[at].payload);
+    buf_append_bytes(&peer->disk[at].payload, effect->payload);
+}
+
 /* ---- pods */
 
 static void note_pod(struct peer *peer, const struct effect *effect)
@@ -136,6 +151,8 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
             continue;
         peer->written = effect->sequence;
         peer->records_written++;
+        if (cluster->keeps_disks)
+            keep_on_disk(peer, effect);
         if (effect->table == EFFECT_TABLE_META &&
             effect->key.size_bytes == strlen(UNSYNCHRONIZED) &&
             memcmp(effect->key.data, UNSYNCHRONIZED, effect->key.size_bytes) == 0)
@@ -174,6 +191,10 @@ static void restore(const struct peer *peer)
     if (peer->unsynchronized)
         ASSERT(core_restore(peer->core, EFFECT_TABLE_META, mark, mark, &error) == 0);
     buf_fini(&record);
+    for (size_t i = 0; i < peer->disk_count; i++)
+        if (peer->disk[i].payload.size_bytes > 0)
+            ASSERT(core_restore(peer->core, peer->disk[i].table, bytes_of_buf(&peer->disk[i].key),
+                                bytes_of_buf(&peer->disk[i].payload), &error) == 0);
 }
 
 void cluster_start(struct cluster *cluster, size_t index)
@@ -237,6 +258,11 @@ void cluster_fini(struct cluster *cluster)
         if (cluster->peers[i].core != NULL)
             core_validate(cluster->peers[i].core);
         core_free(cluster->peers[i].core);
+        for (size_t j = 0; j < cluster->peers[i].disk_count; j++) {
+            buf_fini(&cluster->peers[i].disk[j].key);
+            buf_fini(&cluster->peers[i].disk[j].payload);
+        }
+        mem_free(cluster->peers[i].disk);
     }
     for (size_t i = 0; i < cluster->packets_count; i++)
         mem_free(cluster->packets[i].data);
@@ -258,7 +284,8 @@ static void deliver(struct cluster *cluster)
             continue;
         }
         struct address address = address_of(packet.from);
-        if (cluster->peers[packet.to].core != NULL && !cluster->cut[packet.from][packet.to])
+        if (cluster->peers[packet.to].core != NULL && !cluster->peers[packet.to].is_paused &&
+            !cluster->cut[packet.from][packet.to])
             cluster_step(cluster, packet.to,
                          &(struct event){.kind = packet.stream ? EVENT_STREAM : EVENT_DATAGRAM,
                                          .node = cluster->peers[packet.from].node,
@@ -276,7 +303,7 @@ static void tick(struct cluster *cluster)
     deliver(cluster);
     for (size_t i = 0; i < cluster->peers_count; i++) {
         struct peer *peer = &cluster->peers[i];
-        if (peer->core == NULL)
+        if (peer->core == NULL || peer->is_paused)
             continue;
         persist(cluster, peer);
         tell_pods(cluster, i);

@@ -32,11 +32,17 @@ struct running_pod {
     bool told, stopped;
 };
 
+struct disk_record {
+    enum effect_table table;
+    struct buf key, payload;
+};
+
 struct peer {
     struct core *core; /* NULL if the node is not running. */
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck, traces_messages;
+    bool is_paused;              /* It takes no steps, and loses what is sent to it. */
     bool blocks_udp, blocks_tcp; /* In both directions. */
     uint64_t disk_extra_ms;      /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
@@ -49,12 +55,14 @@ struct peer {
     bool cordoned;               /* Applies from the next start. */
     bool safe_mode;              /* Applies from the next start. */
     bool has_object;             /* The next start finds an object on disk. */
-    bool unsynchronized;         /* The only disk state that survives a restart. */
+    bool unsynchronized;         /* Survives a restart even without `keeps_disks`. */
     uint64_t written, persisted; /* Disk sequence numbers. */
     uint64_t persisted_due_ms;   /* 0 if no commit is pending. */
     uint64_t due_ms;             /* The core's deadline since its last step; 0 if unknown. */
     uint64_t datagram_bytes, stream_bytes, records_written;
     uint64_t pods_started, pods_stopped, traces_fine;
+    struct disk_record *disk;
+    size_t disk_count, disk_capacity;
     struct running_pod pods[RUNNING_PODS_MAX];
     size_t pods_count;
     uint64_t wakes, woken_ms; /* Number of wake-ups, and the time of the last one. */
@@ -77,6 +85,7 @@ struct cluster {
     const struct acme_host *acme;        /* Applies from the next start. */
     const struct core_feature *features; /* Applies from the next start. */
     bool has_hostname_labels;            /* Applies from the next start. */
+    bool keeps_disks;                    /* A peer that restarts finds all that it has written. */
     bool pods_run;                       /* Each pod becomes Ready 1 ms after it starts. */
     bool pods_stay_unready;              /* Pods that start now run, but never become Ready. */
     bool pods_linger;                    /* Pods that are told to stop do not exit. */

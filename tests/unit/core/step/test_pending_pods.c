@@ -1,5 +1,5 @@
 /* Tests that the UID of a Pending pod is used up once the pod has run, even if its node loses power
- * right after it ended (docs/adr/0181). Node 0 runs the pods, and only it has a disk. */
+ * right after it ended (docs/adr/0181). Node 0 runs the pods. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,9 +15,8 @@
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
-#define PEERS       3
-#define RECORDS_MAX 256
-#define BLOCKER     "pods/other/blocker"
+#define PEERS   3
+#define BLOCKER "pods/other/blocker"
 /* A node has room for one such pod. */
 #define SPEC(fields)                                                                               \
     "'spec':{" fields "'containers':[{'name':'c','image':'i',"                                     \
@@ -28,11 +27,6 @@
         fields) "}}}"
 
 static struct cluster c;
-static struct disk_record {
-    enum effect_table table;
-    struct buf key, payload;
-} disk[RECORDS_MAX];
-static size_t disk_count;
 /* The last request of node 0 to admit a pod. */
 static uint64_t ticket;
 static struct buf requested_pod;
@@ -41,36 +35,12 @@ static void take_effects(const struct effects *effects)
 {
     for (size_t i = 0; i < effects->count; i++) {
         const struct effect *effect = &effects->items[i];
-        struct disk_record *record = disk;
         if (effect->kind == EFFECT_ADMIT) {
             ticket = effect->request;
             buf_fini(&requested_pod);
             buf_append_bytes(&requested_pod, effect->body);
         }
-        if (effect->kind != EFFECT_PERSIST)
-            continue;
-        while (record < disk + disk_count &&
-               (record->table != effect->table ||
-                !bytes_equal(bytes_of_buf(&record->key), effect->key)))
-            record++;
-        if (record == disk + disk_count) {
-            ck_assert_uint_lt(disk_count++, RECORDS_MAX);
-            record->table = effect->table;
-            buf_append_bytes(&record->key, effect->key);
-        }
-        buf_fini(&record->payload);
-        buf_append_bytes(&record->payload, effect->payload);
     }
-}
-
-static void read_disk(struct core *core)
-{
-    struct error error = ERROR_INIT;
-    for (const struct disk_record *record = disk; record < disk + disk_count; record++)
-        if (record->payload.size_bytes > 0)
-            ck_assert_int_eq(core_restore(core, record->table, bytes_of_buf(&record->key),
-                                          bytes_of_buf(&record->payload), &error),
-                             0);
 }
 
 /* Runs the cluster, and admits pods as they are. */
@@ -92,7 +62,7 @@ static void setup(void)
     cluster_init(&c, PEERS, 1000);
     c.pods_run = true;
     c.step_ended = take_effects;
-    c.restores = read_disk;
+    c.keeps_disks = true;
     for (size_t i = 0; i < PEERS; i++) {
         c.peers[i].cordoned = i > 0;
         c.peers[i].has_gpu = true;
@@ -106,10 +76,6 @@ static void teardown(void)
 {
     cluster_fini(&c);
     buf_fini(&requested_pod);
-    for (; disk_count > 0; disk_count--) {
-        buf_fini(&disk[disk_count - 1].key);
-        buf_fini(&disk[disk_count - 1].payload);
-    }
 }
 
 static void write_body(const char *key, const char *body)
