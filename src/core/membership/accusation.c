@@ -1,6 +1,7 @@
 /* Handles and encodes accusations (proto/gossip.md 4.4, 4.5). An accusation has no effect on a
  * newer generation or incarnation. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "src/core/membership/table.h"
 
 /* Returns true if the accuser is another live member. The message's sender always counts as
@@ -59,7 +60,7 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
 static void set_age(struct member_table *table, struct entry *entry, uint32_t age_s)
 {
     uint64_t age_ms = (uint64_t)age_s * 1000;
-    entry->settled_ms = age_ms < table->now_ms ? table->now_ms - age_ms : 0;
+    entry->settled_ms = (table->now_ms - min_u64(age_ms, table->now_ms)) & ENTRY_MS_MAX;
 }
 
 static enum member_verdict against_unknown(struct member_table *table, uint32_t slot,
@@ -72,7 +73,22 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
     (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
     change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
     set_age(table, entry, accuse->age_s);
+    entry->reported_s = min_u64(accuse->age_s, ENTRY_S_MAX) & ENTRY_S_MAX;
     return MEMBER_OK;
+}
+
+/* A node that has just started continues this count, so it must omit the time in which this node
+ * could not have heard the member. */
+static uint64_t silence_ms(const struct member_table *table, const struct entry *entry)
+{
+    if (table->listening_boot_ms > entry->since_boot_ms)
+        return table->now_boot_ms - min_u64(table->listening_boot_ms, table->now_boot_ms);
+    return table->now_boot_ms - entry->since_boot_ms + (uint64_t)entry->reported_s * 1000;
+}
+
+void member_count_silence_from(struct member_table *table, boot_ms_t boot_ms)
+{
+    table->listening_boot_ms = boot_ms;
 }
 
 static int compare_age(const struct wire_accuse *accuse, const struct wire_member *value)
@@ -159,14 +175,14 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
         .accuser = member_self(table),
         .accusers = accusers,
     };
-    uint64_t age_s = (table->now_ms - entry->settled_ms) / 1000;
     if (entry->status == MEMBER_ALIVE) {
         /* Pass on the peer's accusation; this node has none yet. */
         accuse.accuser = inquiry->accusers[0];
     } else if (entry->status != MEMBER_SUSPECT) {
         bool dead = entry->status == MEMBER_DEAD;
         accuse.status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_LEFT;
-        accuse.age_s = age_s < UINT32_MAX ? (uint32_t)age_s : UINT32_MAX;
+        const uint64_t age_ms = dead ? silence_ms(table, entry) : table->now_ms - entry->settled_ms;
+        accuse.age_s = (uint32_t)min_u64(age_ms / 1000, UINT32_MAX);
     }
     for (uint32_t i = 0; inquiry != NULL && i < inquiry->accusers_count; i++) {
         if (inquiry->accusers[i] != accuse.accuser)

@@ -34,11 +34,15 @@ struct peer {
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
 
+#define ENTRY_MS_MAX ((UINT64_C(1) << 40) - 1)
+#define ENTRY_S_MAX  ((1u << 24) - 1)
+
 /* One member. Kept at 32 bytes, because every node stores one per peer. */
 struct entry {
     const struct record *record; /* NULL if the slot is free. */
     struct peer *peer;           /* NULL before direct contact. */
-    boot_ms_t settled_ms;        /* Protocol time of the last status change. */
+    uint64_t settled_ms : 40;    /* Protocol time of the last status change. */
+    uint64_t reported_s : 24;    /* If it was dead from the start, the age that a peer reported. */
     /* Boot time of the last status change, for display. 40 bits cover 35 years. */
     uint64_t since_boot_ms : 40;
     uint64_t status : 8; /* enum member_status */

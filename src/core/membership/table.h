@@ -153,7 +153,8 @@ struct member_table {
     /* Pings to live members since the last ack from any member, and when the first was sent. */
     uint32_t unanswered_count;
     protocol_ms_t unanswered_ms;
-    protocol_ms_t death_ms; /* When a member was last declared dead. */
+    protocol_ms_t death_ms;      /* When a member was last declared dead. */
+    boot_ms_t listening_boot_ms; /* See `member_count_silence_from`. */
     uint32_t heal_count;
     size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */
 

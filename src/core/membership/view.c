@@ -14,6 +14,7 @@ static void fill_view(const struct member_table *table, uint32_t slot, struct me
         .self = slot == table->roster.self,
         .evictable = entry->evictable,
         .since_boot_ms = entry->since_boot_ms,
+        .earlier_silence_ms = (uint64_t)entry->reported_s * 1000,
         .last_heard_boot_ms = entry_peer_known(entry).heard_boot_ms,
         .rtt_us = entry->peer != NULL ? entry->peer->srtt_us : 0,
     };

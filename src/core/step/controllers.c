@@ -45,6 +45,7 @@ static struct control_node find_node(void *context, uint64_t node)
                                : CONTROL_NODE_UNREACHABLE,
         .since_boot_ms =
             view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
+        .earlier_silence_ms = view.earlier_silence_ms,
         .is_suspect = view.status == MEMBER_SUSPECT,
         .is_leaving = leaving_is_announced(view.record),
         .is_declared_off = !is_live && removals_lists(core, node),
@@ -83,6 +84,10 @@ struct control_view control_view_between_steps(const struct core *core)
         .is_minority = side_is_minority(core),
         .lacks_assignments = core->side.lacks_assignments,
         .side_since_boot_ms = core->side.since_boot_ms,
+        .halved_boot_ms =
+            core->candidates_count * 2 <= core->expected_count && !strong_sees_majority(core)
+                ? core->side.death_boot_ms
+                : 0,
         .voters_count = registers_roster(core->registers)->voters_count,
         .is_alone = strong_is_alone(core),
         .voter_lineage = strong_voter_lineage(core),

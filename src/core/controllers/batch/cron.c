@@ -14,6 +14,7 @@
 #include "src/core/controllers/batch/run_outcomes.h"
 #include "src/core/controllers/state/owner_index.h"
 #include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/silence.h"
 #include "src/core/controllers/writes/writer.h"
 
 #define MINUTE_DIGITS_MAX 10
@@ -247,6 +248,17 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
 
 /* ---- Reconciliation */
 
+/* Returns true if the other side of a partition is likely to start the runs. Of two equal sides,
+ * the one with most voters does, and the other only after a wait. */
+static bool leaves_runs_to_others(const struct control_view *view)
+{
+    const struct control_node others = {.presence = CONTROL_NODE_UNREACHABLE,
+                                        .since_boot_ms = view->halved_boot_ms};
+    const struct silence_cost cost = {.action = SILENCE_RESTART, .toleration_s = TOLERATION_UNSET};
+    return view->is_minority ||
+           (view->halved_boot_ms != 0 && view->now.boot_ms < silence_deadline(view, &others, cost));
+}
+
 static boot_ms_t next_check(const struct scheduled *scheduled,
                             const struct model_schedule *schedule, struct instant now)
 {
@@ -280,10 +292,10 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         run_outcomes_read(view, &scheduled.outcomes);
         find_runs(&scheduled, writer);
         uint64_t minute = spec->suspend ? 0 : due_minute(view, &scheduled, &schedule, spec);
-        /* Every side of a partition would otherwise start the run. */
         const bool waits =
-            minute > 0 && (view->cluster->is_minority || (view->lacks_majority && kind->is_leased &&
-                                                          schedule_needs_majority(spec)));
+            minute > 0 &&
+            (leaves_runs_to_others(view->cluster) ||
+             (view->lacks_majority && kind->is_leased && schedule_needs_majority(spec)));
         if (minute > 0 && !waits)
             start(&scheduled, writer, view->object, minute);
         run_outcomes_write(&scheduled.outcomes, writer, &schedule, spec);

@@ -46,6 +46,11 @@ uint64_t silence_wait_ms(struct silence_cost cost)
     UNREACHABLE();
 }
 
+static boot_ms_t end_of(const struct control_node *node, uint64_t wait_ms)
+{
+    return node->since_boot_ms + wait_ms - min_u64(wait_ms, node->earlier_silence_ms);
+}
+
 boot_ms_t silence_deadline(const struct control_view *view, const struct control_node *node,
                            struct silence_cost cost)
 {
@@ -57,10 +62,12 @@ boot_ms_t silence_deadline(const struct control_view *view, const struct control
     /* The last survivor must serve, but a node that has lost most peers is more likely cut off. */
     if (cost.action == SILENCE_START_SPARE) {
         const bool hesitates = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
-        return node->since_boot_ms + (hesitates ? SILENCE_SHORT_MS : wait_ms);
+        return end_of(node, hesitates ? SILENCE_SHORT_MS : wait_ms);
     }
     if (view->is_minority)
         return BOOT_MS_NEVER;
     /* Silence proves nothing about the time in which this node could not have heard the other. */
-    return max_u64(node->since_boot_ms, view->side_since_boot_ms) + wait_ms;
+    if (view->side_since_boot_ms > node->since_boot_ms)
+        return view->side_since_boot_ms + wait_ms;
+    return end_of(node, wait_ms);
 }

@@ -5,11 +5,12 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* Returns how old something was at `then_boot_ms`, or 0 if it did not exist yet. */
-static uint64_t age_at(struct instant now, boot_ms_t then_boot_ms, wall_ms_t created_wall_ms)
+/* Returns how old something was when the node fell silent, or 0 if it did not exist yet. */
+static uint64_t age_at(struct instant now, const struct control_node *node,
+                       wall_ms_t created_wall_ms)
 {
     const uint64_t age_ms = now.wall_ms - min_u64(now.wall_ms, created_wall_ms);
-    return age_ms - min_u64(age_ms, now.boot_ms - then_boot_ms);
+    return age_ms - min_u64(age_ms, now.boot_ms - node->since_boot_ms + node->earlier_silence_ms);
 }
 
 boot_ms_t wait_end_of_pod(const struct control_view *view, const struct control_workload *workload,
@@ -19,7 +20,7 @@ boot_ms_t wait_end_of_pod(const struct control_view *view, const struct control_
     const struct silence_cost cost = {
         .action = action,
         .toleration_s = pod_toleration_s(workload, pod->template_hash, pod->mutation),
-        .age_ms = age_at(view->now, node.since_boot_ms, pod->created_wall_ms)};
+        .age_ms = age_at(view->now, &node, pod->created_wall_ms)};
     return silence_deadline(view, &node, cost);
 }
 
@@ -31,10 +32,10 @@ static boot_ms_t wait_end_of_other_side(const struct control_view *view,
 {
     const struct control_node others = {.presence = CONTROL_NODE_UNREACHABLE,
                                         .since_boot_ms = view->side_since_boot_ms};
-    const struct silence_cost cost = {
-        .action = action,
-        .toleration_s = workload->toleration_s,
-        .age_ms = age_at(view->now, others.since_boot_ms, workload->written_wall_ms)};
+    const struct silence_cost cost = {.action = action,
+                                      .toleration_s = workload->toleration_s,
+                                      .age_ms =
+                                          age_at(view->now, &others, workload->written_wall_ms)};
     return (view->is_minority || view->lacks_assignments) && cost.age_ms > 0
                ? silence_deadline(view, &others, cost)
                : 0;

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "placement/eligibility.h"
 #include "src/core/step/members/members.h"
 
@@ -22,12 +23,14 @@ static void read_allocated(const struct core *core, struct control_member *candi
     candidate->allocated.unknown = (struct bytes){.data = NULL};
 }
 
-static void count_if_long_dead(struct core *core, size_t index)
+static void note_dead(struct core *core, size_t index)
 {
     struct side *side = &core->side;
     struct member_view view;
     member_at(core->members, index, &view);
-    const boot_ms_t due_boot_ms = view.since_boot_ms + LONG_DEAD_MS;
+    const boot_ms_t due_boot_ms =
+        view.since_boot_ms + LONG_DEAD_MS - min_u64(view.earlier_silence_ms, LONG_DEAD_MS);
+    side->death_boot_ms = max_u64(side->death_boot_ms, view.since_boot_ms);
     if (due_boot_ms <= core->now.boot_ms)
         side->long_dead_count++;
     else if (side->recount_boot_ms == 0 || due_boot_ms < side->recount_boot_ms)
@@ -43,7 +46,7 @@ static void list_candidates(struct core *core)
     core->unknown_count = 0;
     core->repelled = false;
     core->expected_count = core->side.long_dead_count = 0;
-    core->side.recount_boot_ms = 0;
+    core->side.recount_boot_ms = core->side.death_boot_ms = 0;
     for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
@@ -53,7 +56,7 @@ static void list_candidates(struct core *core)
             (is_live_status(status) || !member_is_superseded(core->members, record->node));
         core->expected_count += is_expected;
         if (is_expected && status == MEMBER_DEAD)
-            count_if_long_dead(core, i);
+            note_dead(core, i);
         if (!is_live_status(status))
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);

@@ -42,7 +42,7 @@ struct paths {
     struct tested_peer *peers;
     size_t count, capacity;
     uint64_t stream_peer; /* The member that sent the last stream message, or 0. */
-    bool lacks_streams;
+    bool has_heard_stream, lacks_streams;
 };
 
 static const struct peer_path direct_datagram = {.is_stream = false};
@@ -191,6 +191,7 @@ static void set_lacks_streams(struct core *core, bool lacks)
 void path_stream_heard(struct core *core, uint64_t node)
 {
     struct paths *paths = core->paths;
+    paths->has_heard_stream = true;
     if (node == core->node || !member_is_live(core->members, node))
         return;
     paths->stream_peer = node;
@@ -202,6 +203,11 @@ void path_stream_heard(struct core *core, uint64_t node)
             (void)confirm_lane(&paths->peers[i].large, direct_stream);
     }
     set_lacks_streams(core, false);
+}
+
+bool paths_have_heard_stream(const struct core *core)
+{
+    return core->paths->has_heard_stream;
 }
 
 bool paths_lack_streams(const struct core *core)

@@ -22,6 +22,8 @@ void path_doubt(struct core *core, uint64_t node);
 bool path_take_probe(struct core *core, uint64_t node, const struct wire_path_probe *probe);
 /* Notes that a message has arrived on a connection with `node`. */
 void path_stream_heard(struct core *core, uint64_t node);
+/* Returns true if that has happened since the agent started. */
+bool paths_have_heard_stream(const struct core *core);
 /* Returns true if no stream connects this node with any peer (proto/gossip.md 2.3). */
 bool paths_lack_streams(const struct core *core);
 void paths_settle(struct core *core);

@@ -6,6 +6,10 @@
 /* After a partition, peers return one by one. All of them are contacted within this time. It needs
  * no wakeup, because probes cause several steps per second. */
 #define RETURN_MS 10000
+/* A digest that arrives within this time of a return may have waited in a socket. */
+#define QUEUED_MS 500
+/* In a pause of this length, peers have declared this node dead, and have acted without it. */
+#define PAUSE_MS 3000
 
 /* Nodes that were replaced but never removed would eventually outnumber the living. Only the
  * side that has most voters disregards them. */
@@ -29,6 +33,8 @@ static void enter_side(struct core *core, enum side_state state, size_t reachabl
 {
     core->side.state = state;
     core->side.since_boot_ms = core->now.boot_ms;
+    member_count_silence_from(core->members,
+                              state == SIDE_MINORITY ? BOOT_MS_NEVER : core->now.boot_ms);
     effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s", reachable_count,
                   core->expected_count,
                   state == SIDE_MINORITY ? "is limited to Deployments" : "resumes");
@@ -45,6 +51,8 @@ static void follow_members(struct core *core)
         if (side->state != SIDE_MINORITY)
             enter_side(core, SIDE_MINORITY, count);
     } else if (core->expected_count == 1) {
+        if (side->state == SIDE_MINORITY)
+            member_count_silence_from(core->members, core->now.boot_ms);
         side->state = SIDE_MAJORITY;
         side->lacks_assignments = false;
     } else if (side->state == SIDE_MINORITY ||
@@ -56,10 +64,23 @@ static void follow_members(struct core *core)
     }
 }
 
+/* A node that was frozen or asleep has been cut off, although it has declared no peer dead. */
+static void notice_pause(struct core *core)
+{
+    struct side *side = &core->side;
+    const uint64_t gaps = member_gaps(core->members);
+    if (gaps != side->gaps && core->now.boot_ms >= side->step_boot_ms + PAUSE_MS &&
+        side->state != SIDE_MINORITY && core->expected_count > 1)
+        enter_side(core, SIDE_RETURNING, member_live_count(core->members));
+    side->gaps = gaps;
+    side->step_boot_ms = core->now.boot_ms;
+}
+
 void side_settle(struct core *core)
 {
     struct side *side = &core->side;
     struct member_view self;
+    notice_pause(core);
     if (!swim_may_heal(core) || !member_find(core->members, core->node, &self))
         return;
     /* A rebuild is O(members), so it is skipped while there are clearly enough live nodes. */
@@ -78,6 +99,7 @@ void side_settle(struct core *core)
 void side_note_equal_digest(struct core *core)
 {
     if (core->side.state == SIDE_RETURNING &&
+        core->now.boot_ms >= core->side.since_boot_ms + QUEUED_MS &&
         member_live_count(core->members) >= core->expected_count)
         core->side.state = SIDE_MAJORITY;
 }

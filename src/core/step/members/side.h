@@ -12,12 +12,16 @@ struct core;
 enum side_state {
     SIDE_MAJORITY, /* At least half of the nodes are live, so either of two nodes qualifies. */
     SIDE_MINORITY,
-    SIDE_RETURNING, /* Enough nodes are back, but this node's view is from before their return. */
+    SIDE_RETURNING, /* This node's view is from before the return of its peers, or a pause. */
 };
 
 struct side {
     enum side_state state;
-    boot_ms_t since_boot_ms; /* When the node last lost or regained half of the nodes. */
+    /* When the node last lost or regained half of the nodes, or resumed after a pause. */
+    boot_ms_t since_boot_ms;
+    boot_ms_t death_boot_ms; /* Since when the last of the dead members has been dead. */
+    boot_ms_t step_boot_ms;  /* The time of the previous step. */
+    uint64_t gaps;           /* The last value of `member_gaps`. */
     /* No known peer has responded since the agent started, so their pods are unknown. */
     bool lacks_assignments;
     /* How many of `expected_count` have long been dead, and when that next rises (0 for never). */

@@ -69,7 +69,7 @@ void rounds_sync_with(struct core *core, uint64_t node)
 }
 
 /* Marks this node as synchronized after a timeout, because under constant writes the digests may
- * never match. Also does so if it has no peers. */
+ * never match. That needs a peer that can send the state. Also does so if it has no peers. */
 void rounds_assume_synced(struct core *core)
 {
     if ((core->synced && !core->is_joining) || core->bootstrap.pending)
@@ -77,7 +77,8 @@ void rounds_assume_synced(struct core *core)
     bool long_enough = core->first_exchange_boot_ms != BOOT_MS_NEVER &&
                        core->now.boot_ms >= core->first_exchange_boot_ms + SYNC_ASSUMED_MS &&
                        !archive_is_busy(core) && core->transfer.source == 0 &&
-                       !core->transfer.is_behind;
+                       !core->transfer.is_behind && paths_have_heard_stream(core) &&
+                       member_live_count(core->members) > 1;
     bool nobody = swim_start_hold_over(core) && member_live_count(core->members) <= 1;
     core->side.lacks_assignments |= nobody && !core->synced;
     if (long_enough || nobody)

@@ -19,6 +19,7 @@
     "tolerationSeconds: " #s "}], "
 
 static struct cluster c;
+static bool keeps_disks;
 
 static void run_s(uint64_t seconds)
 {
@@ -29,10 +30,17 @@ static void start(size_t count)
 {
     cluster_init(&c, count, 1000);
     c.pods_run = true;
+    c.keeps_disks = keeps_disks;
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
     cluster_agree(&c, 10000);
     run_s(40);
+}
+
+static void add_node(void)
+{
+    c.peers[c.peers_count].node = c.peers[0].node + c.peers_count;
+    cluster_start(&c, c.peers_count++);
 }
 
 static void end(void)
@@ -71,6 +79,14 @@ static void apply_job(int count, bool is_gang, const char *pod)
                 "{restartPolicy: Never, %s}}}}",
                 is_gang ? "shoal.dev/gang: 'true'" : "", count, count, pod);
     apply(JOB, text);
+}
+
+static void apply_cronjob(void)
+{
+    apply("cronjobs.batch/default/c",
+          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: "
+          "'1 * * * *', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, " SMALL
+          "}}}}}}");
 }
 
 static void isolate(size_t peer, bool is_cut)
@@ -317,10 +333,7 @@ END_TEST
 START_TEST(a_run_that_is_due_during_an_outage_starts_once)
 {
     start(3);
-    apply("cronjobs.batch/default/c",
-          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: "
-          "'1 * * * *', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, " SMALL
-          "}}}}}}");
+    apply_cronjob();
     cut_switch(true);
     run_s(45);
     EXPECT_PODS(0, 0);
@@ -377,6 +390,123 @@ START_TEST(the_pod_that_has_really_run_longest_stays)
     run_s(20);
     EXPECT_PODS(2, 1);
     ck_assert_uint_eq(runner_from(0), _i == KEEPS_RUNNING ? home : spare);
+}
+END_TEST
+
+/* ---- Outdated views */
+
+START_TEST(a_paused_agent_repeats_no_scheduled_run)
+{
+    start(3);
+    apply_cronjob();
+    c.peers[_i].is_paused = true;
+    run_s(45);
+    EXPECT_PODS(1, 0);
+    isolate((size_t)_i, true); /* The first responses are slow. */
+    c.peers[_i].is_paused = false;
+    run_s(2);
+    isolate((size_t)_i, false);
+    run_s(30);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+/* A laptop loses its network before it sleeps. */
+START_TEST(a_pause_does_not_count_toward_a_wait)
+{
+    start(2);
+    apply_job(1, false, SMALL);
+    const size_t sleeper = 1 - runner_from(0);
+    isolate(sleeper, true);
+    run_s(10);
+    c.peers[sleeper].is_paused = true;
+    run_s(100);
+    c.peers[sleeper].is_paused = false;
+    run_s(5);
+    isolate(sleeper, false);
+    run_s(20);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+START_TEST(two_halves_start_a_scheduled_run_once)
+{
+    const size_t count = 2 * (size_t)_i;
+    start(count);
+    apply_cronjob();
+    for (size_t i = 0; i < count * count; i++)
+        c.cut[i / count][i % count] = (i / count + i % count) % 2 == 1;
+    run_s(45);
+    EXPECT_PODS(1, 0);
+    cut_switch(false);
+    run_s(30);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+START_TEST(either_of_two_nodes_takes_over_the_schedule)
+{
+    start(2);
+    apply_cronjob();
+    cluster_kill(&c, (size_t)_i);
+    run_s(70);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+enum outage { BEGAN_BEFORE, BEGINS_AT_FIRST_CONTACT, OF_TCP, OUTAGES_COUNT };
+
+/* The assignments of other nodes are not on disk. */
+START_TEST(an_agent_that_restarts_during_an_outage_repeats_no_job)
+{
+    const enum outage outage = _i % OUTAGES_COUNT;
+    keeps_disks = true;
+    start(2 + (size_t)_i / OUTAGES_COUNT);
+    apply_job(1, false, SMALL);
+    const size_t other = runner_from(0) == 0;
+    cluster_kill(&c, other);
+    isolate(other, outage == BEGAN_BEFORE);
+    c.peers[other].blocks_tcp = outage != BEGAN_BEFORE;
+    run_s(1);
+    cluster_start(&c, other);
+    cluster_run(&c, 500);
+    isolate(other, outage != OF_TCP);
+    run_s(45);
+    isolate(other, false);
+    c.peers[other].blocks_tcp = false;
+    run_s(40);
+    EXPECT_PODS(1, 0);
+}
+END_TEST
+
+START_TEST(a_new_node_takes_the_job_of_a_node_that_died_long_ago)
+{
+    start(3);
+    apply_job(3, false, WHOLE_NODE);
+    run_s(300);
+    cluster_kill(&c, 2);
+    run_s(400);
+    add_node();
+    run_s(10);
+    EXPECT_PODS(4, 0);
+}
+END_TEST
+
+/* With `_i`, the peer that reports the death was a minority for most of the time. */
+START_TEST(a_new_node_continues_the_wait_of_its_peers)
+{
+    start(3);
+    apply_job(3, false, TOLERATES(100) WHOLE_NODE);
+    cut_switch(_i);
+    cluster_kill(&c, 2);
+    run_s(_i ? 200 : 0);
+    cut_switch(false);
+    run_s(50);
+    add_node();
+    run_s(45);
+    EXPECT_PODS(3, 0);
+    run_s(15);
+    EXPECT_PODS(4, 0);
 }
 END_TEST
 
@@ -515,8 +645,7 @@ START_TEST(a_pod_gets_a_deadline_when_a_second_node_joins)
     c.now_ms += 900000; /* The agent hangs. */
     run_s(10);
     ck_assert_uint_eq(deadlines_count, 0);
-    c.peers[c.peers_count++].node = c.peers[0].node + 1;
-    cluster_start(&c, 1);
+    add_node();
     run_s(2);
     ck_assert_uint_gt(deadlines_count, 0);
     EXPECT_PODS(1, 0);
@@ -552,6 +681,18 @@ int main(void)
     tcase_add_test(tcase, a_node_releases_its_leases_before_it_shuts_down);
     tcase_add_test(tcase, a_shared_lease_does_not_delay_a_shutdown);
     tcase_add_test(tcase, a_finished_run_frees_the_lease_that_its_pods_shared);
+    suite_add_tcase(suite, tcase);
+    tcase = tcase_create("views");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_loop_test(tcase, a_paused_agent_repeats_no_scheduled_run, 0, 3);
+    tcase_add_test(tcase, a_pause_does_not_count_toward_a_wait);
+    tcase_add_loop_test(tcase, two_halves_start_a_scheduled_run_once, 1, 3);
+    tcase_add_loop_test(tcase, either_of_two_nodes_takes_over_the_schedule, 0, 2);
+    tcase_add_loop_test(tcase, an_agent_that_restarts_during_an_outage_repeats_no_job, 0,
+                        2 * OUTAGES_COUNT);
+    tcase_add_test(tcase, a_new_node_takes_the_job_of_a_node_that_died_long_ago);
+    tcase_add_loop_test(tcase, a_new_node_continues_the_wait_of_its_peers, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);

@@ -46,6 +46,8 @@ enum control_presence {
 struct control_node {
     enum control_presence presence;
     boot_ms_t since_boot_ms;
+    uint64_t
+        earlier_silence_ms; /* What a peer had counted by then, if this agent has started since. */
     bool is_suspect, is_leaving; /* Of a node that is present. */
     bool is_declared_off;        /* It is down, and an administrator has run `shoal node remove`. */
     struct bytes name;           /* The node's name, or empty if unknown. Valid during the call. */
@@ -78,8 +80,10 @@ struct control_view {
     /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */
     bool is_minority;
     bool lacks_assignments; /* The agent has restarted, and none of its peers has responded. */
-    /* When this node last lost or regained half of the nodes, or else when the agent started. */
+    /* When this node last lost or regained half of the nodes, resumed after a pause, or started. */
     boot_ms_t side_since_boot_ms;
+    /* When it was left with half of the nodes, but without most voters; 0 unless that is so. */
+    boot_ms_t halved_boot_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     bool is_alone;    /* This node is the only member and the only voter. */
     size_t voters_count;

@@ -157,6 +157,7 @@ struct member_view {
     bool self;
     bool evictable;
     boot_ms_t since_boot_ms;      /* When the status last changed. */
+    uint64_t earlier_silence_ms;  /* How long a peer had known it as dead by then. */
     boot_ms_t last_heard_boot_ms; /* When its last packet arrived; 0 if never. */
     uint32_t rtt_us;              /* Smoothed round-trip time; 0 if unknown. */
     /* Kept from the first suspicion until the member is evictable. */
@@ -199,6 +200,8 @@ bool member_is_superseded(const struct member_table *table, uint64_t node);
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
 /* Returns true if peers count as live, but none has responded to this node for a while. O(1). */
 bool member_is_unheard(const struct member_table *table);
+/* Omits earlier time from the ages of deaths that this node reports. BOOT_MS_NEVER omits all. */
+void member_count_silence_from(struct member_table *table, boot_ms_t boot_ms);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 
