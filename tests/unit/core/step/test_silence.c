@@ -234,6 +234,35 @@ START_TEST(a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes)
 }
 END_TEST
 
+START_TEST(a_spare_preempts_once_the_node_returns_without_the_pod)
+{
+    start(3);
+    apply_deployment(1, "priorityClassName: system-cluster-critical, " WHOLE_NODE);
+    const size_t home = runner_from(0);
+    apply_job(2, false, WHOLE_NODE);
+    cluster_kill(&c, home);
+    run_s(10);
+    c.peers[home].cordoned = true;
+    cluster_start(&c, home);
+    run_s(10);
+    EXPECT_PODS(4, 1);
+}
+END_TEST
+
+START_TEST(a_standalone_pod_outlasts_its_spare)
+{
+    start(3);
+    apply("pods/default/p", "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {" SMALL "}}");
+    const size_t home = runner_from(0);
+    isolate(home, true);
+    run_s(45);
+    isolate(home, false);
+    run_s(20);
+    EXPECT_PODS(2, 1);
+    ck_assert_uint_eq(runner_from(0), home);
+}
+END_TEST
+
 START_TEST(a_spare_that_may_not_preempt_yet_blocks_no_other_spare)
 {
     start(2);
@@ -665,6 +694,8 @@ int main(void)
     tcase_add_test(tcase, a_gang_survives_silence_until_a_rank_exits);
     tcase_add_loop_test(tcase, a_spare_preempts_after_a_minute_and_only_with_half_of_the_nodes, 2,
                         5);
+    tcase_add_test(tcase, a_spare_preempts_once_the_node_returns_without_the_pod);
+    tcase_add_test(tcase, a_standalone_pod_outlasts_its_spare);
     tcase_add_test(tcase, a_spare_that_may_not_preempt_yet_blocks_no_other_spare);
     tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
     tcase_add_loop_test(tcase, a_node_that_cannot_send_repeats_no_job, 3, 9);
