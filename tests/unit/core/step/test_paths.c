@@ -139,6 +139,37 @@ START_TEST(a_relay_can_neither_forge_a_payload_nor_add_a_hop)
 }
 END_TEST
 
+/* Peer 1 sends every combination of nodes and flags, also wrapped twice. */
+START_TEST(absurd_detours_and_probes_do_no_lasting_harm)
+{
+    const uint64_t nodes[] = {c.peers[0].node, c.peers[1].node, c.peers[2].node, 7};
+    for (unsigned i = 0; i < 1u << 13; i++) {
+        buf_auto_t packet = BUF_INIT;
+        wire_put_path_probe(&packet, &(struct wire_path_probe){.relay = nodes[i & 3],
+                                                               .is_stream = i >> 2 & 1,
+                                                               .is_response = i >> 3 & 1,
+                                                               .is_repeated = i >> 4 & 1,
+                                                               .sent_ms = UINT32_MAX});
+        wire_put_dial_back(&packet,
+                           &(struct wire_dial_back){.has_address = true, .address.port = 1});
+        for (unsigned depth = i >> 5 & 3; depth > 0; depth--) {
+            buf_auto_t inner = packet;
+            packet = BUF_INIT;
+            wire_put_detour(&packet, &(struct wire_detour){.origin = nodes[i >> 7 & 3],
+                                                           .target = nodes[i >> 9 & 3],
+                                                           .payload = bytes_of_buf(&inner),
+                                                           .is_stream = i >> 11 & 1});
+        }
+        cluster_step(&c, 0,
+                     &(struct event){.kind = i >> 12 ? EVENT_STREAM : EVENT_DATAGRAM,
+                                     .node = c.peers[1].node,
+                                     .address = {.ip = {[15] = 2}, .port = 7600},
+                                     .payload = bytes_of_buf(&packet)});
+    }
+    (void)expect_writes(CORE_ACK_MAJORITY);
+}
+END_TEST
+
 START_TEST(the_overhead_of_a_detour_is_bounded)
 {
     const uint8_t zeros[DATAGRAM_BYTES_MAX - DETOUR_BYTES_MAX] = {0};
@@ -163,6 +194,7 @@ int main(void)
     tcase_add_test(tcase, a_node_that_only_sends_blocks_no_write);
     tcase_add_test(tcase, every_protocol_uses_the_relay);
     tcase_add_test(tcase, a_relay_can_neither_forge_a_payload_nor_add_a_hop);
+    tcase_add_test(tcase, absurd_detours_and_probes_do_no_lasting_harm);
     tcase_add_test(tcase, the_overhead_of_a_detour_is_bounded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
