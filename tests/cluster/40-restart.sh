@@ -61,6 +61,27 @@ case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     then_deleted web
 }
 
+case_clients_that_reconnect_do_not_delay_the_exit_of_an_agent() {
+    given_cluster
+    machine_spawn m2 watchers python3 -Suc 'import contextlib, socket, threading
+def watch():
+    with contextlib.suppress(FileNotFoundError, ConnectionRefusedError):
+        while True:
+            with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                agent.connect("/run/shoal/shoal.sock")
+                agent.sendall(b"GET /api/v1/namespaces?watch=1 HTTP/1.1\r\nHost: shoal\r\n\r\n")
+                while agent.recv(65536):
+                    print("watching")
+for _ in range(20):
+    threading.Thread(target=watch).start()'
+    expect_soon 20 "the clients watch" grep -q watching "$(machine_log m2 watchers)"
+    machine_signal m2 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
+    expect_soon 10 "the clients have ended" eval '! machine_spawned m2 watchers'
+    cluster_agent_start m2
+    cluster_await_members m1 5
+}
+
 case_all_agents_restarted_change_nothing() {
     local name before pids
     given_cluster

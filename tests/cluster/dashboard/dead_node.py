@@ -1,11 +1,12 @@
 """The node that serves the dashboard loses power, together with a database. Continues on another node, fails over and removes the node."""
 import pathlib
+import re
 import time
 
 from selenium.webdriver.common.keys import Keys
 
-from chromium import await_text, await_true, check, click, click_and_answer, log_in, open_browser, screenshot, shoal, texts, visit
-from workloads import add_row, await_serving, check_rows, get, start_database
+from chromium import await_text, await_true, check, click, click_and_answer, log_in, open_browser, screenshot, shoal, text, texts, visit
+from workloads import add_row, apply, await_serving, check_rows, deployment, get, start_database
 
 NAMESPACE = "outage"
 
@@ -17,6 +18,9 @@ def replica_instant_ms():
 def prepare():
     shoal("create", "namespace", NAMESPACE)
     start_database(NAMESPACE, "m3", {"shoal.dev/replicas": "1", "shoal.dev/replication-interval": "5s"})
+    member = deployment(NAMESPACE, "member", "true", pod={"nodeSelector": {"kubernetes.io/hostname": "m3"}})
+    apply({**member, "kind": "StatefulSet"})
+    await_serving(NAMESPACE, "member")
     add_row(NAMESPACE, "first")
     written_ms = time.time() * 1000
     await_true("the replica has the row", lambda: replica_instant_ms() > written_ms, interval_s=0.5)
@@ -34,6 +38,12 @@ def continues_on_another_node(browser, token):
     browser.find_element("name", "token").send_keys(token.strip(), "\n")
     await_text(browser, "via m2")
     await_text(browser, "Node is down")  # The link has kept the view.
+
+
+def shows_the_wait(browser):
+    visit(browser, "", "NodeDown")
+    await_true("the wait of the StatefulSet's pod", lambda: re.search(r"pod/member-0 on m3.* is replaced in \d+.*shoal node remove", text(browser)))
+    shoal("delete", "-n", NAMESPACE, "statefulset", "member", "--wait=false")
 
 
 def open_dead_node(browser):
@@ -65,6 +75,7 @@ def main():
     prepare()
     with open_browser() as browser:
         continues_on_another_node(browser, shoal("access", "create", "oncall", "--role", "admin"))
+        shows_the_wait(browser)
         repairs(browser)
     shoal("delete", "namespace", NAMESPACE)
 
