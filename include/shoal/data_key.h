@@ -26,6 +26,11 @@ struct data_key_step {
 /* O(members). */
 struct data_key_step core_data_key_step(const struct core *core);
 
+/* Encodes the ring of a node that has received `theirs` for its token. It keeps the data keys of
+ * `ours`, which may be empty, until the core knows whether its Secrets need them. */
+int core_keys_rejoin(struct bytes ours, struct bytes theirs, struct buf *ret_ring,
+                     struct error *error);
+
 /* Returns false to stop. It must not step the core. */
 typedef bool core_stale_secret_visit(void *context, const struct store_object *object);
 /* Visits the objects that need an old data key, including quarantined ones. O(Secrets). */

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "seal/random.h"
+#include "shoal/data_key.h"
 #include "src/agent/addresses/service_range.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/key_ring_file.h"
@@ -274,7 +275,10 @@ int keys_load(struct agent *agent, const struct seal_cluster *token, struct disk
 int keys_joined(struct agent *agent, struct bytes ring, struct error *error)
 {
     struct disk_batch *batch = disk_batch_new();
-    int result = take_ring(agent, ring, error);
+    buf_auto_t merged = BUF_INIT;
+    int result = core_keys_rejoin(bytes_of_buf(&agent->keys->ring), ring, &merged, error);
+    if (result == 0)
+        result = take_ring(agent, bytes_of_buf(&merged), error);
     if (result == 0)
         result = put(agent, batch, error);
     if (result == 0)

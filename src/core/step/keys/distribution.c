@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "acme/controller.h"
+#include "shoal/data_key.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/keys/keys.h"
 
@@ -107,6 +108,24 @@ size_t core_keys_of_purpose(struct bytes encoded, enum wire_key_purpose purpose,
     return count;
 }
 
+int core_keys_rejoin(struct bytes ours, struct bytes theirs, struct buf *ret_ring,
+                     struct error *error)
+{
+    struct ring old = {.count = 0}, ring;
+    if (decode(theirs, &ring, error) != 0 ||
+        (ours.size_bytes > 0 && decode(ours, &old, error) != 0))
+        return -1;
+    for (size_t i = 0; i < old.count; i++) {
+        const struct wire_ring_key *key = &old.keys[i], *given = ring_find(&ring, key->fingerprint);
+        if (key->purpose == WIRE_KEY_PURPOSE_DATA && key->phase != WIRE_KEY_PHASE_REMOVED &&
+            (given == NULL || given->phase == WIRE_KEY_PHASE_REMOVED) && !ring_put(&ring, key))
+            return error_set(error, ERROR_LIMIT,
+                             "cannot keep this node's data keys: the key ring is full");
+    }
+    encode(&ring, ret_ring);
+    return 0;
+}
+
 int keys_restore(struct core *core, struct bytes payload, struct error *error)
 {
     struct ring ring;
@@ -182,15 +201,17 @@ bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *the
     struct keys *keys = &core->keys;
     if (!keys->present || !member_find(core->members, node, &view))
         return false;
-    enum ring_verdict verdict = ring_join_message(&keys->ring, theirs);
-    if (verdict == RING_REJECTED)
+    struct ring merged = keys->ring, received = {.count = 0};
+    if (ring_join_message(&merged, theirs) == RING_REJECTED)
         return false;
-    struct ring received = {.count = 0};
     (void)ring_join_message(&received, theirs);
-    struct summary ours_now = summary_of(&keys->ring), theirs_now = summary_of(&received);
+    struct summary ours_now = summary_of(&merged), theirs_now = summary_of(&received);
+    stale_secrets_keep_keys(core, &view, &merged);
+    const bool has_changed = !ring_equal(&merged, &keys->ring);
+    keys->ring = merged;
     if (memcmp(&ours_now, &theirs_now, sizeof(ours_now)) != 0)
         send_to_member(core, &view, 0); /* The peer lacks some key. */
-    if (verdict == RING_CHANGED)
+    if (has_changed)
         keys_ring_changed(core);
     return true;
 }
@@ -274,6 +295,7 @@ static bool contact_unreachable(struct core *core)
 
 void keys_members_changed(struct core *core)
 {
+    core->keys.confirmed_digest = 0;
     if (core->keys.present && core->keys.check_boot_ms == BOOT_MS_NEVER)
         core->keys.check_boot_ms = core->now.boot_ms + CHECK_MS;
 }

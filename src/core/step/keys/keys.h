@@ -27,6 +27,12 @@ void keys_request_digests(struct core *core);
 /* ---- stale_secrets.c */
 /* Returns 0 while a write that needs an old key is undecided. O(Secrets). */
 uint64_t stale_secrets_digest(const struct core *core);
+/* Returns true if the peer lacks the state, or was not compared since the live members changed. */
+bool stale_secrets_may_differ(const struct core *core, const struct member_view *view);
+/* Puts the data keys that this node still needs back into `merged`, which is its ring merged with
+ * that of `sender`. O(Secrets) if that has lost a key. */
+void stale_secrets_keep_keys(struct core *core, const struct member_view *sender,
+                             struct ring *merged);
 /* A `digest` of 0 requests that of the peer. */
 void stale_secrets_send(struct core *core, uint64_t node, uint64_t digest);
 void stale_secrets_take(struct core *core, uint64_t node, uint64_t digest);

@@ -158,15 +158,29 @@ static bool join_key(struct ring *ring, const struct wire_ring_key *theirs)
         struct wire_ring_key *ours = &ring->keys[i];
         if (compare(ours, theirs) != 0)
             continue;
-        if (theirs->phase > ours->phase)
+        const bool is_later =
+            ours->purpose == WIRE_KEY_PURPOSE_DATA && theirs->changed != ours->changed
+                ? theirs->changed > ours->changed
+                : theirs->phase > ours->phase;
+        if (is_later && has_secret(theirs) != has_secret(ours))
+            memcpy(ours->secret, theirs->secret, sizeof(ours->secret));
+        if (is_later)
             ours->phase = theirs->phase;
         if (theirs->changed > ours->changed)
             ours->changed = theirs->changed;
-        if (ours->phase == WIRE_KEY_PHASE_REMOVED)
-            memset(ours->secret, 0, sizeof(ours->secret));
         return true;
     }
     return add(ring, theirs);
+}
+
+bool ring_put(struct ring *ring, const struct wire_ring_key *key)
+{
+    for (size_t i = 0; i < ring->count; i++)
+        if (compare(&ring->keys[i], key) == 0) {
+            ring->keys[i] = *key;
+            return true;
+        }
+    return add(ring, key);
 }
 
 static void drop_old_tombstones(struct ring *ring, bool own, size_t removed_max)
@@ -196,7 +210,7 @@ static bool is_usable(const struct ring *ring)
     return ring_live(ring, live) > 0 && live[0]->phase == WIRE_KEY_PHASE_USED;
 }
 
-static bool is_same(const struct ring *a, const struct ring *b)
+bool ring_equal(const struct ring *a, const struct ring *b)
 {
     if (a->count != b->count)
         return false;
@@ -220,7 +234,7 @@ static enum ring_verdict settle(struct ring *ring, struct ring *joined)
     drop_old_tombstones(joined, false, RING_OTHERS_REMOVED_MAX);
     if (!is_usable(joined))
         return RING_REJECTED;
-    if (is_same(joined, ring))
+    if (ring_equal(joined, ring))
         return RING_SAME;
     *ring = *joined;
     return RING_CHANGED;

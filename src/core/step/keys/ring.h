@@ -1,6 +1,7 @@
 /* The cluster's keys as replicated state (proto/keys.md 2): a set of keys by fingerprint, each of
- * which only moves forward (installed, used, removed). Merging two rings is a lattice join, so any
- * order, repetition or grouping gives the same result. A ring is a plain value.
+ * which only moves forward (installed, used, removed), except that the latest change of a data key
+ * wins. Merging two rings is a lattice join, so any order, repetition or grouping gives the same
+ * result. A ring is a plain value.
  *
  * Keys with a purpose other than sealing packets (proto/keys.md 8) come after the cluster keys.
  *
@@ -49,6 +50,9 @@ enum ring_verdict {
 enum ring_verdict ring_join(struct ring *ring, const struct wire_ring_key *theirs, size_t count);
 /* Merges both key lists of a message into `ring`. */
 enum ring_verdict ring_join_message(struct ring *ring, const struct wire_key_ring *theirs);
+/* Sets a key regardless of the rules for merging. Returns false if the ring is full. */
+bool ring_put(struct ring *ring, const struct wire_ring_key *key);
+bool ring_equal(const struct ring *a, const struct ring *b);
 /* Returns a timestamp for a key change: above all timestamps in the ring, and not below the wall
  * clock. Returns 0 on overflow. */
 uint64_t ring_next_clock(const struct ring *ring, uint64_t wall_ms);

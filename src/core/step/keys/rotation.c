@@ -9,10 +9,6 @@
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 
-/* How long resealing waits for equal digests. Under constant writes they may never be equal, and by
- * then a node that is behind reports it. The removal of a key has no such limit. */
-#define COMPARISON_MS 30000
-
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
     size_t count;
@@ -287,18 +283,6 @@ static size_t retire_others(const struct ring *ring, const struct wire_ring_key 
     return count;
 }
 
-/* Returns true if the peer lacks the state, or was not compared since the live members changed. */
-static bool may_differ(const struct core *core, const struct member_view *view)
-{
-    const boot_ms_t changed_boot_ms = core->commits->changed_boot_ms;
-    boot_ms_t equal_boot_ms, differs_boot_ms;
-    if (view->self || !is_live_status(view->status))
-        return false;
-    digests_seen(core, view->node, &equal_boot_ms, &differs_boot_ms);
-    return peer_lacks_state(core, view->node) ||
-           (equal_boot_ms < changed_boot_ms && core->now.boot_ms < changed_boot_ms + COMPARISON_MS);
-}
-
 void keys_request_digests(struct core *core)
 {
     if (!core->keys.wants_digests || core->keys.pending_sequence != 0)
@@ -309,7 +293,7 @@ void keys_request_digests(struct core *core)
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
-        if (may_differ(core, &view))
+        if (stale_secrets_may_differ(core, &view))
             send_to_node(core, view.node, (struct bytes){digest.data, digest.size_bytes});
     }
 }
@@ -396,7 +380,7 @@ struct data_key_step core_data_key_step(const struct core *core)
             step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
             return (struct data_key_step){DATA_KEY_WAIT, step.removable};
-        else if (may_differ(core, &view))
+        else if (stale_secrets_may_differ(core, &view))
             is_catching_up = true;
     }
     /* Resealing an outdated Secret could undo an update. */

@@ -17,6 +17,10 @@
 /* The base64 digits that cover the fingerprint. */
 #define FINGERPRINT_DIGITS 12
 
+/* How long resealing waits for equal digests. Under constant writes they may never be equal, and by
+ * then a node that is behind reports it. The removal of a key has no such limit. */
+#define COMPARISON_MS 30000
+
 struct data_keys {
     const struct wire_ring_key *keys[CORE_KEYS_MAX]; /* The first is the current one. */
     size_t count;
@@ -68,29 +72,35 @@ static bool is_stale_secret(const struct data_keys *ring, const struct store_obj
     return false;
 }
 
-static bool each_stale_under(const struct core *core, const char *prefix,
-                             core_stale_secret_visit *visit, void *context)
+static bool each_stale_under(const struct core *core, const struct data_keys *ring,
+                             const char *prefix, core_stale_secret_visit *visit, void *context)
 {
-    const struct data_keys ring = data_keys_of(core);
-    if (ring.count < 2)
-        return false;
     CORE_OBJECTS_FOREACH (object, core, prefix, .is_raw = true)
-        if (is_stale_secret(&ring, object) && !visit(context, object))
+        if (is_stale_secret(ring, object) && !visit(context, object))
             return false;
     return true;
 }
 
-void core_each_stale_secret(const struct core *core, core_stale_secret_visit *visit, void *context)
+/* Returns false if `visit` has stopped the iteration. */
+static bool each_stale(const struct core *core, const struct data_keys *ring,
+                       core_stale_secret_visit *visit, void *context)
 {
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->sealed &&
-            !each_stale_under(core, model_key_prefix(kind, NULL, prefix), visit, context))
-            return;
+            !each_stale_under(core, ring, model_key_prefix(kind, NULL, prefix), visit, context))
+            return false;
     }
-    if (each_stale_under(core, MODEL_BACKUP_SETTINGS_KEY, visit, context))
-        (void)each_stale_under(core, ALERTS_RECEIVER_PREFIX, visit, context);
+    return each_stale_under(core, ring, MODEL_BACKUP_SETTINGS_KEY, visit, context) &&
+           each_stale_under(core, ring, ALERTS_RECEIVER_PREFIX, visit, context);
+}
+
+void core_each_stale_secret(const struct core *core, core_stale_secret_visit *visit, void *context)
+{
+    const struct data_keys ring = data_keys_of(core);
+    if (ring.count > 1)
+        (void)each_stale(core, &ring, visit, context);
 }
 
 static bool hash_stale_secret(void *context, const struct store_object *object)
@@ -117,6 +127,79 @@ uint64_t stale_secrets_digest(const struct core *core)
         return 0;
     core_each_stale_secret(core, hash_stale_secret, &digest);
     return digest | 1;
+}
+
+static struct data_keys only_old_key(const struct wire_ring_key *key)
+{
+    return (struct data_keys){.keys = {NULL, key}, .count = 2, .digest = key->fingerprint};
+}
+
+/* Returns true if a write that is not stored yet may be sealed with this key. */
+static bool may_arrive(const struct core *core, const struct wire_ring_key *key)
+{
+    const struct data_keys durable = data_keys_of(core), ring = only_old_key(key);
+    return (durable.count > 0 && durable.keys[0]->fingerprint == key->fingerprint) ||
+           may_store_stale_secret(core, &ring);
+}
+
+static bool stop_at_first(void *context, const struct store_object *object)
+{
+    return false;
+}
+
+static bool is_stored(const struct core *core, const struct wire_ring_key *key)
+{
+    const struct data_keys ring = only_old_key(key);
+    return !each_stale(core, &ring, stop_at_first, NULL);
+}
+
+bool stale_secrets_may_differ(const struct core *core, const struct member_view *view)
+{
+    const boot_ms_t changed_boot_ms = core->commits->changed_boot_ms;
+    boot_ms_t equal_boot_ms, differs_boot_ms;
+    if (view->self || !is_live_status(view->status))
+        return false;
+    digests_seen(core, view->node, &equal_boot_ms, &differs_boot_ms);
+    return peer_lacks_state(core, view->node) ||
+           (equal_boot_ms < changed_boot_ms && core->now.boot_ms < changed_boot_ms + COMPARISON_MS);
+}
+
+/* If the remover has seen the same Secrets, those that remain are the ones that cannot be read. */
+static bool is_needed(const struct core *core, const struct wire_ring_key *key)
+{
+    const uint64_t confirmed = core->keys.confirmed_digest;
+    return (confirmed == 0 || confirmed != stale_secrets_digest(core)) && is_stored(core, key);
+}
+
+/* A node that is catching up may yet receive resealed versions, so it only ignores the removal. Its
+ * peers keep sending it, because the rings differ. */
+void stale_secrets_keep_keys(struct core *core, const struct member_view *sender,
+                             struct ring *merged)
+{
+    const struct ring *ring = &core->keys.ring;
+    const bool is_catching_up = core->lacks_state || core->transfer.source != 0 ||
+                                !is_live_status(sender->status) ||
+                                stale_secrets_may_differ(core, sender);
+    for (size_t i = 0; i < ring->count; i++) {
+        struct wire_ring_key key = ring->keys[i];
+        const struct wire_ring_key *result = ring_find(merged, key.fingerprint);
+        if (key.purpose != WIRE_KEY_PURPOSE_DATA || key.phase == WIRE_KEY_PHASE_REMOVED ||
+            (result != NULL && result->phase != WIRE_KEY_PHASE_REMOVED))
+            continue;
+        const uint64_t changed = ring_next_clock(merged, core->now.wall_ms);
+        const bool waits = may_arrive(core, &key);
+        if (!waits && !is_needed(core, &key))
+            continue;
+        if (waits || is_catching_up || changed == 0) {
+            core->keys.wants_digests = true;
+        } else {
+            key.phase = WIRE_KEY_PHASE_INSTALLED; /* It only decrypts. */
+            key.changed = changed;
+            effects_warn(core->effects, "this node has Secrets that need a removed data key, so "
+                                        "the key is restored; run `shoal key retire`");
+        }
+        (void)ring_put(merged, &key);
+    }
 }
 
 struct quarantine_check {
@@ -152,6 +235,6 @@ void stale_secrets_take(struct core *core, uint64_t node, uint64_t digest)
 {
     if (digest != 0)
         digests_note_stale_secrets(core, node, digest);
-    else if ((digest = stale_secrets_digest(core)) != 0)
-        stale_secrets_send(core, node, digest);
+    else if ((core->keys.confirmed_digest = stale_secrets_digest(core)) != 0)
+        stale_secrets_send(core, node, core->keys.confirmed_digest);
 }

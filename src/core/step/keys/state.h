@@ -12,7 +12,9 @@ struct keys {
     struct ring ring, durable;
     /* Disk sequence number of the pending write of `ring`; 0 if there is none. */
     uint64_t pending_sequence;
-    bool wants_digests; /* A rotation of the data key waits for the peers' digests. */
+    bool wants_digests; /* The removal of a data key waits for the peers' digests. */
+    /* The last `stale_secrets` digest that this node sent since the members changed, or 0. */
+    uint64_t confirmed_digest;
     /* When to contact members whose keys differ; BOOT_MS_NEVER if none does. */
     boot_ms_t check_boot_ms;
     boot_ms_t lost_boot_ms; /* Earliest time to contact unreachable members again. */

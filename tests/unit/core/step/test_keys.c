@@ -334,6 +334,57 @@ static bool removes_amid_writes(struct key_cluster *cluster, size_t peer, uint64
     return false;
 }
 
+/* Peer 2 misses the removal of key 77, and has a Secret that needs it. In the second run, the
+ * others have replaced that Secret. In the third, peer 2 takes their ring as with a token. */
+START_TEST(test_a_removed_node_keeps_the_key_of_its_secrets)
+{
+    static const char key[] = "secrets/default/s";
+    const bool is_replaced = _i == 1, has_token = _i == 2;
+    struct key_cluster *cluster = key_cluster_new(3, 9);
+    struct key_peer *absent = &cluster->peers[2];
+    ck_assert_int_eq(install_other(cluster, 0, 77, false), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    if (is_replaced)
+        put_secret(cluster, 0, key, SEALED_WITH_77, 20);
+    key_cluster_run(cluster, SOON_MS);
+    absent->side = 1;
+    key_cluster_run(cluster, 30000);
+    ck_assert_int_eq(install_other(cluster, 0, 78, true), ERROR_NONE);
+    if (is_replaced)
+        put_secret(cluster, 0, key, SEALED_WITH_78, 20);
+    ck_assert(removes_amid_writes(cluster, 0, 10000));
+    if (has_token) {
+        struct buf ring = BUF_INIT;
+        ck_assert_int_eq(core_keys_rejoin(bytes_of_buf(&absent->ring),
+                                          bytes_of_buf(&cluster->peers[0].ring), &ring,
+                                          &ERROR_INIT),
+                         0);
+        buf_fini(&absent->ring);
+        absent->ring = ring;
+        key_cluster_stop(cluster, 2);
+        key_cluster_start(cluster, 2);
+        key_cluster_run(cluster, 30000);
+    }
+    if (!is_replaced)
+        put_secret(cluster, 2, key, SEALED_WITH_77, 20);
+    absent->side = 0;
+    ck_assert(key_cluster_wait_agreed(cluster, 60000));
+    key_cluster_run(cluster, 2 * SOON_MS);
+    assert_data_keys(cluster, is_replaced ? 1 : 2, 78);
+    if (!is_replaced) {
+        struct wire_ring_key keys[CORE_KEYS_MAX];
+        (void)core_keys_of_purpose(bytes_of_buf(&cluster->peers[0].ring), WIRE_KEY_PURPOSE_DATA,
+                                   keys);
+        ck_assert_uint_eq(keys[1].secret[31], 77);
+        /* The Secret stays, as one that cannot be decrypted does. All nodes know that now. */
+        ck_assert(removes_amid_writes(cluster, 0, 10000));
+        key_cluster_run(cluster, 2 * SOON_MS);
+        assert_data_keys(cluster, 1, 78);
+    }
+    key_cluster_free(cluster);
+}
+END_TEST
+
 /* The peers lack a resealed Secret, or in the second run, have an old one that peer 0 lacks. */
 START_TEST(test_a_data_key_outlasts_every_copy_that_it_encrypts)
 {
@@ -663,6 +714,7 @@ int main(void)
     tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
     tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
     tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
+    tcase_add_loop_test(tcase, test_a_removed_node_keeps_the_key_of_its_secrets, 0, 3);
     tcase_add_test(tcase, test_a_full_ring_makes_room_for_a_new_data_key);
     tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
     tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
