@@ -80,7 +80,8 @@ void change_log_free(struct change_log *log)
 
 static size_t object_bytes(const struct logged_object *object)
 {
-    return sizeof(*object) + strlen(object->key) + 1 + object->attributes.size_bytes;
+    return sizeof(*object) + strlen(object->key) + 1 + object->attributes.size_bytes +
+           object->text.size_bytes;
 }
 
 struct logged_object *change_log_object(const struct change_log *log, enum model_kind kind,
@@ -113,15 +114,14 @@ static struct logged_object *object_add(struct change_log *log, struct kind_log 
     return object;
 }
 
-static void set_attributes(struct change_log *log, struct logged_object *object,
-                           struct bytes attributes)
+/* Replaces the attributes or the text of an object. */
+static void set_owned(struct change_log *log, struct bytes *owned, struct bytes value)
 {
-    log->objects_bytes -= object->attributes.size_bytes;
-    log->objects_bytes += attributes.size_bytes;
-    mem_free((void *)(uintptr_t)object->attributes.data);
-    object->attributes = (struct bytes){
-        attributes.size_bytes > 0 ? mem_dup(attributes.data, attributes.size_bytes) : NULL,
-        attributes.size_bytes};
+    log->objects_bytes -= owned->size_bytes;
+    log->objects_bytes += value.size_bytes;
+    mem_free((void *)(uintptr_t)owned->data);
+    *owned = (struct bytes){value.size_bytes > 0 ? mem_dup(value.data, value.size_bytes) : NULL,
+                            value.size_bytes};
 }
 
 static void object_set(struct change_log *log, struct logged_object *object, bool exists,
@@ -132,12 +132,16 @@ static void object_set(struct change_log *log, struct logged_object *object, boo
     object->revision = state->revision;
     object->uid_hash = state->uid_hash;
     object->digest = state->digest;
-    set_attributes(log, object, exists ? state->attributes : (struct bytes){.data = NULL});
+    const struct bytes none = {.data = NULL};
+    const bool has_room = log->objects_bytes < CHANGE_LOG_OBJECTS_BYTES_MAX;
+    set_owned(log, &object->attributes, exists ? state->attributes : none);
+    set_owned(log, &object->text, exists && state->is_generated && has_room ? state->text : none);
 }
 
 static void object_remove(struct change_log *log, struct kind_log *of, struct logged_object *object)
 {
-    set_attributes(log, object, (struct bytes){.data = NULL});
+    set_owned(log, &object->attributes, (struct bytes){.data = NULL});
+    set_owned(log, &object->text, (struct bytes){.data = NULL});
     log->objects_bytes -= object_bytes(object);
     RB_REMOVE(logged_objects, &of->objects, object);
     mem_free(object);
@@ -146,9 +150,13 @@ static void object_remove(struct change_log *log, struct kind_log *of, struct lo
 void change_log_remember(struct change_log *log, enum model_kind kind, const char *key,
                          const struct object_state *state)
 {
-    if (log->objects_bytes < CHANGE_LOG_OBJECTS_BYTES_MAX &&
-        change_log_object(log, kind, key) == NULL)
+    struct logged_object *object = change_log_object(log, kind, key);
+    if (log->objects_bytes >= CHANGE_LOG_OBJECTS_BYTES_MAX)
+        return;
+    if (object == NULL)
         object_set(log, object_add(log, &log->kinds[kind], key), true, state);
+    else if (object->exists && state->is_generated && object->text.size_bytes == 0)
+        set_owned(log, &object->text, state->text);
 }
 
 void change_log_untrack(struct change_log *log, enum model_kind kind, const char *key)

@@ -36,6 +36,7 @@ struct object_state {
     uint64_t digest;         /* A hash of the JSON text with `own_revision`; 0 if unknown. */
     struct bytes attributes; /* What selectors compare; see `model_attributes_write`. */
     struct bytes text;
+    bool is_generated; /* It is not stored, so nothing else has its text when it is deleted. */
 };
 
 /* The last known state of an object. */
@@ -46,6 +47,7 @@ struct logged_object {
     bool is_untracked; /* Its deletion may never be reported. */
     uint64_t revision, uid_hash, digest;
     struct bytes attributes; /* Owned. Empty if unknown. */
+    struct bytes text;       /* Owned. Empty unless the object is generated. */
     char key[];              /* "pods/default/web-1" */
 };
 
@@ -74,7 +76,8 @@ void change_log_free(struct change_log *log);
 /* Appends a change. It may drop older ones, which invalidates pointers to them and to objects. */
 void change_log_append(struct change_log *log, struct instant now, enum model_kind kind,
                        const char *key, enum change_type type, const struct object_state *state);
-/* Remembers an existing object, unless it is already known or the size limit is reached. */
+/* Remembers an existing object, unless the size limit is reached. Of one that is already known, it
+ * only adds a missing text. */
 void change_log_remember(struct change_log *log, enum model_kind kind, const char *key,
                          const struct object_state *state);
 /* Forgets an object whose deletion may never be reported, as soon as the log has no change of it.

@@ -159,6 +159,15 @@ void change_note_written(struct api *api, const char *key, enum effect_change ch
     note_move(api->changes, note, QUEUE_WRITTEN);
 }
 
+void change_note_lost(struct api *api, const char *key)
+{
+    const struct model_kind_info *kind = model_key_kind(key);
+    if (kind == NULL)
+        return;
+    notes_clear_kind(api, kind->kind);
+    change_log_skip(api->change_log, api_now(api), kind->kind);
+}
+
 void change_note_pod(struct api *api, const char *key, enum effect_change change, struct bytes last,
                      const struct wire_slot *slot)
 {

@@ -16,6 +16,8 @@ void changes_free(struct changes *changes);
 /* Reports a write to the store. It is rendered before changes of computed fields. */
 void change_note_written(struct api *api, const char *key, enum effect_change change,
                          struct bytes last);
+/* Reports a change that cannot be rendered. The watches of its kind expire. */
+void change_note_lost(struct api *api, const char *key);
 /* Reports a change of the assignment in `slot`, which runs the pod `key`. */
 void change_note_pod(struct api *api, const char *key, enum effect_change change, struct bytes last,
                      const struct wire_slot *slot);
@@ -67,6 +69,9 @@ uint64_t render_uid_hash(const json_t *item);
 /* Describes `item` without its text. `attributes` provides the memory of the result. */
 struct object_state render_state(const struct model_kind_info *kind, const json_t *item,
                                  struct buf *attributes);
+/* Returns true for an object that is made from other state, such as a Node or an EndpointSlice. */
+bool render_is_generated(const struct api *api, const struct model_kind_info *kind,
+                         const char *key);
 /* Returns true if the object matched `query` before the change, or may have. */
 bool change_matched_before(const struct change *change, const struct model_kind_info *kind,
                            const struct model_query *query);

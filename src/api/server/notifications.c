@@ -263,7 +263,7 @@ static void note_owners(struct api *api, const char *key, bool is_new)
     }
 }
 
-/* Returns the body of a changed or deleted object. It is empty if a deleted one was large. */
+/* Returns the body of a changed or deleted object. It is empty if a deleted one is unknown. */
 static struct bytes last_body(struct api *api, const char *key, const struct effect *effect)
 {
     const struct store_object *object = core_get(api->host.core, key);
@@ -346,11 +346,14 @@ void api_changed(struct api *api, const struct effect *effect)
         credentials_on_change(api, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
         key[effect->key.size_bytes] = '\0';
-        change_note_written(api, key,
-                            was_shown(api, key, effect) || is_still_shown(api, key, effect)
-                                ? EFFECT_CHANGED
-                                : effect->change,
-                            effect->payload);
+        if (effect->change == EFFECT_VANISHED && effect->payload.size_bytes == 0)
+            change_note_lost(api, key);
+        else
+            change_note_written(api, key,
+                                was_shown(api, key, effect) || is_still_shown(api, key, effect)
+                                    ? EFFECT_CHANGED
+                                    : effect->change,
+                                effect->payload);
         if (effect->change == EFFECT_APPEARED)
             change_note_pod_part(api, key, EFFECT_TABLE_OBJECT);
         if (model_decision_target(key, target))

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/owner.h"
 #include "seal/at_rest.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/definitions.h"
@@ -56,14 +57,24 @@ json_t *render_unselected(struct api *api, const struct model_kind_info *kind,
 
 /* ---- Deleted objects */
 
+/* Returns what can be shown of an object whose content is unknown. `uid` may be NULL. */
+static json_t *identity_of(struct api *api, const struct resource_path *path, const char *uid)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:s*, s:o}}", "apiVersion", path->kind->api_version,
+                     "kind", path->kind->name, "metadata", "name", path->name, "uid", uid,
+                     "resourceVersion", revision_json(api_now(api).wall_ms << 16));
+}
+
 static json_t *last_object(struct api *api, const struct resource_path *path, struct bytes encoded)
 {
     struct wire_object object;
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return NULL;
+    if (object.body.size_bytes == 0)
+        return identity_of(api, path, model_uid_format(object.uid, uid));
     memo_auto_t memo = {.pool = NULL};
     struct store_object view = {.memo = &memo,
                                 .key = model_key_format(&key, text),
@@ -91,9 +102,7 @@ static json_t *change_last_state(struct api *api, const struct resource_path *pa
     else if (json == NULL)
         json = last_object(api, path, encoded);
     if (json == NULL)
-        json = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", path->kind->api_version, "kind",
-                         path->kind->name, "metadata", "name", path->name, "resourceVersion",
-                         revision_json(api_now(api).wall_ms << 16));
+        json = identity_of(api, path, NULL);
     json_t *metadata = json_object_get(json, "metadata");
     if (path->namespace_name[0] != '\0')
         json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
@@ -167,6 +176,7 @@ static void append(const struct rendering *rendering, enum change_type type, jso
         if (report->kind->sealed)
             seal(rendering, &text);
         state.text = (struct bytes){text.data, text.size_bytes};
+        state.is_generated = render_is_generated(rendering->api, report->kind, report->key);
         change_log_append(log, rendering->now, report->kind->kind, report->key, type, &state);
     }
 }
@@ -211,6 +221,8 @@ static json_t *last_state(const struct rendering *rendering)
     const bool is_known = known != NULL && known->exists;
     if (is_known && known->latest != NULL && !report->assigned)
         return render_object(rendering->api, report->kind, known->latest);
+    if (is_known && known->text.size_bytes > 0)
+        return model_body_parse(known->text);
     json_t *last = change_last_state(rendering->api, &rendering->path,
                                      (struct bytes){report->last.data, report->last.size_bytes});
     /* Pods can share a name or become hidden, so the report may lack the one that clients know. */

@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "model/encoding/json_writer.h"
 #include "src/api/changes/notes.h"
 #include "src/api/watch/flush.h"
 
@@ -85,6 +87,22 @@ static bool pass_selected(struct slice *slice, const char *key, struct presented
     return true;
 }
 
+/* The deletion of a generated object comes without its last state. */
+static void remember_generated(struct slice *slice, const char *key, const json_t *item)
+{
+    const struct model_kind_info *kind = slice->path->kind;
+    const struct logged_object *known = change_log_object(slice->api->change_log, kind->kind, key);
+    if ((known != NULL && known->text.size_bytes > 0) ||
+        !render_is_generated(slice->api, kind, key))
+        return;
+    buf_auto_t attributes = BUF_INIT, text = BUF_INIT;
+    struct object_state state = render_state(kind, item, &attributes);
+    model_json_write(item, &text);
+    state.text = bytes_of_buf(&text);
+    state.is_generated = true;
+    changes_remember(slice->api, kind, key, state);
+}
+
 static bool visit_logged(void *context, struct presented item)
 {
     struct slice *slice = context;
@@ -95,6 +113,8 @@ static bool visit_logged(void *context, struct presented item)
         presented_release(item);
         return false;
     }
+    if (item.text == NULL && item.tree != NULL)
+        remember_generated(slice, key, item.tree);
     changes_shown(slice->api, slice->path->kind, key, item);
     return pass_selected(slice, key, item);
 }
@@ -122,8 +142,11 @@ static bool restore(struct slice *slice)
         const bool is_first = change->older == NULL || change->older->position <= cursor->position;
         if (!is_first || change->type == CHANGE_ADDED || !is_missing(slice, change->object->key))
             continue;
+        json_auto_t *last = render_object(slice->api, kind, change);
+        if (render_uid_hash(last) == 0)
+            continue; /* Only its name is known, and a client would take that for the object. */
         if (!pass_selected(slice, change->object->key,
-                           (struct presented){.tree = render_object(slice->api, kind, change)}))
+                           (struct presented){.tree = json_incref(last)}))
             return false;
         /* A continue token needs a distinct cursor for each item. These follow all keys. */
         TEXT_FORMAT(cursor->after, "~%" PRIu64, change->position);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -468,6 +469,85 @@ START_TEST(pods_that_are_deleted_with_their_workload_are_reported)
 }
 END_TEST
 
+static void store_large(const char *name)
+{
+    char key[64];
+    buf_auto_t body = BUF_INIT;
+    TEXT_FORMAT(key, "configmaps/lab/%s", name);
+    buf_printf(&body,
+               "{\"apiVersion\":\"v1\",\"data\":{\"a\":\"%900000s\"},\"kind\":\"ConfigMap\","
+               "\"metadata\":{\"name\":\"%s\",\"namespace\":\"lab\"}}",
+               "", name);
+    rig_store(&rig, key, buf_text(&body));
+}
+
+/* The log has no change of any of these objects. */
+static const struct {
+    const char *url, *name, *deleted_url;
+} last_states[] = {
+    {CONFIGS, "large", CONFIGS "/large"},
+    {"/api/v1/namespaces/lab/endpoints", "s", "/api/v1/namespaces/lab/services/s"},
+    {"/apis/discovery.k8s.io/v1/namespaces/lab/endpointslices", "s-0",
+     "/api/v1/namespaces/lab/services/s"},
+    {"/api/v1/namespaces/lab/serviceaccounts", "default", "/api/v1/namespaces/lab"},
+};
+
+START_TEST(a_deleted_object_has_its_last_state)
+{
+    json_auto_t *known = json_object();
+    store_large("large");
+    again("POST", "/api/v1/namespaces/lab/services",
+          "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"selector\":{\"a\":\"b\"},\"ports\":[{"
+          "\"port\":80}]}}",
+          201);
+    rig_turn(&rig, 1000);
+    api_services_changed(rig.api);
+    list(last_states[_i].url);
+    watcher_add_items(known, response.json);
+    resume(last_states[_i].url, "");
+    again("DELETE", last_states[_i].deleted_url, NULL, 200);
+    rig_skip(&rig, 20000);
+    api_services_changed(rig.api);
+    rig_turn(&rig, 5);
+    (void)summary();
+    ck_assert_uint_eq(count_of("DELETED"), 1);
+    json_t *listed = json_object_get(known, last_states[_i].name);
+    json_t *last = json_object_get(json_array_get(events, json_array_size(events) - 1), "object");
+    json_object_set(field_at(last, "metadata"), "resourceVersion",
+                    field_at(listed, "metadata.resourceVersion"));
+    ck_assert(json_equal(last, listed));
+}
+END_TEST
+
+/* The effects of one step cannot hold all these objects. */
+START_TEST(too_many_last_states_expire_the_watch)
+{
+    buf_auto_t payload = BUF_INIT;
+    for (int i = 0; i < 45; i++) {
+        char name[8], key[64];
+        TEXT_FORMAT(name, "c%d", i);
+        TEXT_FORMAT(key, "configmaps/lab/%s", name);
+        store_large(name);
+        const struct store_object stored = existing_object(rig.core, key);
+        struct wire_object tombstone = {.key = bytes_of_string(key),
+                                        .version = {.hlc = stored.version.hlc + 1, .node = 0x22},
+                                        .generation = 1,
+                                        .created_wall_ms = stored.created_wall_ms,
+                                        .deleted = true};
+        memcpy(tombstone.uid, stored.uid, sizeof(tombstone.uid));
+        wire_put_object(&payload, &tombstone);
+    }
+    set_peer(WIRE_MEMBER_STATUS_ALIVE);
+    list(CONFIGS "?labelSelector=none");
+    resume(CONFIGS, "");
+    rig_event(&rig, &(struct event){
+                        .kind = EVENT_STREAM, .node = 0x22, .payload = bytes_of_buf(&payload)});
+    rig_turn(&rig, 5);
+    ck_assert_ptr_null(core_get(rig.core, "configmaps/lab/c44"));
+    expect_expired();
+}
+END_TEST
+
 START_TEST(an_object_with_another_uid_is_deleted_and_added)
 {
     static const char key[] = "configmaps/lab/a";
@@ -667,6 +747,8 @@ int main(void)
     tcase_add_test(tcase, a_bookmark_follows_the_events_in_a_cluster);
     tcase_add_loop_test(tcase, an_object_is_added_and_deleted_as_it_matches, 0, 2);
     tcase_add_loop_test(tcase, pods_that_are_deleted_with_their_workload_are_reported, 0, 3);
+    tcase_add_loop_test(tcase, a_deleted_object_has_its_last_state, 0, ARRAY_LENGTH(last_states));
+    tcase_add_test(tcase, too_many_last_states_expire_the_watch);
     tcase_add_test(tcase, an_object_with_another_uid_is_deleted_and_added);
     tcase_add_test(tcase, a_node_is_added_and_deleted);
     tcase_add_test(tcase, a_watch_can_send_only_metadata);

@@ -13,8 +13,9 @@
 #include "src/core/step/records/records.h"
 #include "store/pods.h"
 
-/* Watchers get the last body of a deleted object only if it is at most this large. */
-#define LAST_BODY_BYTES_MAX ((size_t)64 << 10)
+/* One message can delete thousands of large objects. Beyond this size of a step's effects, their
+ * last states are left out. It is more than the API can queue, so watches would expire anyway. */
+#define EFFECTS_WITH_STATES_BYTES_MAX ((size_t)32 << 20)
 
 struct bytes node_key(uint64_t node, uint8_t key[static 8])
 {
@@ -37,12 +38,20 @@ void object_encode(const struct store_object *object, struct buf *payload)
     wire_object_encode(&wire, payload);
 }
 
+/* Nothing may read the body of a quarantined version. */
+static void encode_last(const struct core *core, struct store_object last, struct buf *payload)
+{
+    if (core->config.safe_mode || store_is_quarantined(core->store, &last.version))
+        last.body = (struct bytes){.data = NULL};
+    if (core->effects->arena.used_bytes <= EFFECTS_WITH_STATES_BYTES_MAX)
+        object_encode(&last, payload);
+}
+
 static void notify_vanished(struct core *core, const struct store_change *change)
 {
     buf_auto_t last = BUF_INIT;
-    if (change->before != NULL && change->before->body.size_bytes <= LAST_BODY_BYTES_MAX &&
-        !core->config.safe_mode && !store_is_quarantined(core->store, &change->before->version))
-        object_encode(change->before, &last);
+    if (change->before != NULL)
+        encode_last(core, *change->before, &last);
     effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_VANISHED,
                    bytes_of_string(change->key), (struct bytes){last.data, last.size_bytes});
 }
