@@ -10,6 +10,8 @@
 bool core_sees_majority(const struct core *core);
 /* Returns true if it also has caught up since it last did not (docs/adr/0300). */
 bool core_is_current(const struct core *core);
+/* Returns true if this node knows that a peer has more changes than an ordinary exchange brings. */
+bool core_is_behind(const struct core *core);
 /* Fails with ERROR_UNAVAILABLE and the remedy while this node rejects the writes that need a
  * majority. Coordinated writes check this by themselves. */
 int core_require_majority(const struct core *core, struct error *error);

@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/object/harm.h"
 #include "src/cli/arguments.h"
 #include "src/cli/cli_internal.h"
 #include "src/cli/client/catalog.h"
@@ -144,6 +145,12 @@ static void report_wait(void *context, const char *reason)
     fprintf(cli->io.err, "Waiting: %s\n", reason);
 }
 
+static void report_behind(void *context)
+{
+    const struct cli *cli = context;
+    fprintf(cli->io.err, "Warning: %s\n", MODEL_WARNING_BEHIND);
+}
+
 static int get_id_token(struct cli *cli, bool starts_over, struct error *error)
 {
     struct kubeconfig_context *context = &cli->target->context;
@@ -183,6 +190,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
         cli->client = client_new(cli->program->transport_factory, &target->context.server, error);
     if (cli->client != NULL) {
         client_on_wait(cli->client, report_wait, cli);
+        client_on_behind(cli->client, report_behind, cli);
         confirm_requests(cli, arguments);
     }
     *ret_client = cli->client;

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/units/timestamp.h"
 #include "shoal/alerts.h"
+#include "shoal/majority.h"
 #include "shoal/quarantine.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/problems/scan.h"
@@ -101,7 +102,7 @@ static const char *explain_gaps(const struct core *core)
 {
     if (core_is_in_safe_mode(core))
         return "it is in safe mode, so this report omits the problems of workloads";
-    if (!core_synced(core) || !core_has_synchronized(core))
+    if (!core_synced(core) || core_is_behind(core))
         return "it is still catching up with its peers, so this report may be incomplete";
     return NULL;
 }

@@ -119,6 +119,8 @@ static const struct {
     {"StateDiskFailed", fix_faulty_disk},
     {"RuntimeStuck", "Look for blocked tasks on {name} with `journalctl -k`, or reboot it."},
     {"EvacuationPaused", "Repair the nodes that `shoal get nodes` shows as NotReady."},
+    {"StateOutdated",
+     "Use another node until the disk of {name} has free space and accepts writes."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
     {"VolumeFileSystem", fix_faulty_disk},

@@ -3,6 +3,8 @@
 #include "api/vault.h"
 #include "base/bytes.h"
 #include "model/custom/definition.h"
+#include "model/object/harm.h"
+#include "shoal/majority.h"
 #include "src/api/changes/notes.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/lookup/lookup.h"
@@ -70,11 +72,18 @@ static void send_found(struct api_request *request, const struct view *view, str
         respond_json(request, 200, view_standalone(view, request->api, json, true));
 }
 
+void read_warn_if_behind(struct api_request *request)
+{
+    if (core_is_behind(request->api->host.core))
+        respond_warning(request, MODEL_WARNING_BEHIND);
+}
+
 void get_handle(struct api_request *request, const struct resource_path *path)
 {
     struct view view;
     if (pending_fetch_workload(request, path) || !view_parse(request, path->kind, &view))
         return;
+    read_warn_if_behind(request);
     const struct presented item = object_find_presented(request->api, path);
     if (presented_exists(item))
         send_found(request, &view, item);

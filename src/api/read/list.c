@@ -381,6 +381,7 @@ void list_handle(struct api_request *request, const struct resource_path *path)
         view_fini(&view);
         return;
     }
+    read_warn_if_behind(request);
     /* Both take ownership of the view. */
     if (options.watch)
         watch_handle(request, &narrow, &view, &options);

@@ -5,6 +5,7 @@
 #include "src/api/resource/resource.h"
 
 void get_handle(struct api_request *request, const struct resource_path *path);
+void read_warn_if_behind(struct api_request *request);
 /* Responds with the list, or starts a watch. */
 void list_handle(struct api_request *request, const struct resource_path *path);
 /* Forwards a watch or a later page of a list to the node that issued its revision. Returns false if

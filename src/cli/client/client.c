@@ -31,6 +31,9 @@
 struct client {
     void (*on_wait)(void *context, const char *reason);
     void *on_wait_context;
+    void (*on_behind)(void *context);
+    void *on_behind_context;
+    bool was_behind;
     client_harm_handler on_harm;
     void *on_harm_context;
     bool asks; /* The request has MODEL_CONFIRM_HEADER. */
@@ -356,6 +359,11 @@ static void take_response(struct client *client, struct client_response *respons
     const char *warning = NULL;
     while ((warning = http1_response_header(http, "Warning", response->warnings_count)) != NULL)
         response->warnings[response->warnings_count++] = warning_text(warning);
+    for (size_t i = 0; i < response->warnings_count && !client->was_behind; i++) {
+        client->was_behind = string_equal(response->warnings[i], MODEL_WARNING_BEHIND);
+        if (client->was_behind && client->on_behind != NULL)
+            client->on_behind(client->on_behind_context);
+    }
 }
 
 /* Leaves the current node if the transport knows another. */
@@ -454,6 +462,12 @@ void client_on_wait(struct client *client, void (*on_wait)(void *context, const 
 {
     client->on_wait = on_wait;
     client->on_wait_context = context;
+}
+
+void client_on_behind(struct client *client, void (*on_behind)(void *context), void *context)
+{
+    client->on_behind = on_behind;
+    client->on_behind_context = context;
 }
 
 void client_response_fini(struct client_response *response)

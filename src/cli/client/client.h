@@ -64,6 +64,8 @@ int client_request(struct client *client, const struct client_request *given,
 /* Sets the function to call when a request starts retrying after a 503. */
 void client_on_wait(struct client *client, void (*on_wait)(void *context, const char *reason),
                     void *context);
+/* Sets the function to call for the first response from a node that is behind its peers. */
+void client_on_behind(struct client *client, void (*on_behind)(void *context), void *context);
 /* Makes the agent hold back a write that it considers harmful (model/object/harm.h). `on_harm` gets
  * the warnings. It returns 0 to send the request again without that check, or -1 to fail it. */
 typedef int (*client_harm_handler)(void *context, const struct client_response *response,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "model/object/harm.h"
 #include "tests/unit/cli/fake.h"
 #include "tests/unit/cli/objects.h"
 
@@ -25,6 +26,19 @@ START_TEST(test_get_pods)
     fake_run_fini(&run);
     run = FAKE_RUN(script, "get", "pods", "-o", "name");
     ck_assert_str_eq(run.out, "pod/eater\npod/web-2\npod/web-10\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(test_get_from_a_node_that_is_behind)
+{
+    static const char warning[] = "Warning: 299 - \"" MODEL_WARNING_BEHIND "\"\r\n";
+    static const struct fake_exchange script[] = {
+        {.status = 200, .headers = warning, .body = LIST(KILLED)},
+        {.status = 200, .headers = warning, .body = LIST("")}};
+    struct fake_run run = FAKE_RUN(script, "get", "pods,configmaps");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.err, "Warning: " MODEL_WARNING_BEHIND "\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -165,6 +179,7 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_get_pods);
+    tcase_add_test(tcase, test_get_from_a_node_that_is_behind);
     tcase_add_test(tcase, test_get_fields);
     tcase_add_test(tcase, test_get_several_kinds);
     tcase_add_test(tcase, test_get_named);

@@ -63,6 +63,8 @@ struct transfer_pace {
     uint32_t full_pages_count;
     bool is_behind;
     bool is_unfinished; /* The last one failed, and this node has not caught up since. */
+    bool is_stalled;    /* One was given up because of the disk, and nothing has replaced it. */
+    bool is_stall_reported;
     bool was_completed; /* One has reached its end in this run. */
     /* A stream message to the source has failed since the last page. */
     bool has_stream_failed;

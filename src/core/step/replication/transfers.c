@@ -2,8 +2,10 @@
  * source, one outstanding page, and no more than the disk has kept up with. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
+#include "src/core/step/problems.h"
 #include "src/core/step/replication/replication.h"
 
 /* How long a page may take. A lost page costs only time, but one that is requested twice slows down
@@ -84,6 +86,7 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
         after == STORE_TRANSFER_NONE ||
         (before == STORE_TRANSFER_WAITING && is_source_behind(core, &message->as.digest));
     core->transfer.was_completed |= is_over;
+    core->transfer.is_stalled &= !is_over;
     if (is_over)
         end_transfer(core, false);
     else if (before == STORE_TRANSFER_WAITING && core->lacks_state &&
@@ -98,6 +101,7 @@ static void note_digest(struct core *core, uint64_t node, const struct address *
     core->differs = digest->root != store_digest(core->store, NULL);
     core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
     core->is_joining = core->is_joining && core->differs;
+    core->transfer.is_stalled &= core->differs;
     if (core->transfer.is_unfinished && !core->differs && peer_has_state(core, node))
         core->transfer.is_unfinished = false;
     if (!core->differs)
@@ -178,6 +182,7 @@ static void continue_transfer(struct core *core)
         /* If the disk is at fault, ordinary exchanges keep the node as current as they can. */
         if (!is_ready)
             transfer->slack_ms = page_patience_ms(transfer);
+        transfer->is_stalled |= is_ready;
         end_transfer(core, !is_ready);
     }
 }
@@ -193,6 +198,30 @@ static bool has_possible_source(const struct core *core)
     return false;
 }
 
+/* Under constant writes digests may never match, so it also counts if no transfer is needed. */
+static void report_stall(struct core *core)
+{
+    struct transfer_pace *transfer = &core->transfer;
+    if (transfer->source == 0 && transfer->older_sequence <= core->persisted_sequence &&
+        core->now.boot_ms >= transfer->changed_boot_ms + PAGE_PATIENCE_MIN_MS)
+        transfer->is_stalled = false;
+    if (transfer->is_stalled == transfer->is_stall_reported)
+        return;
+    transfer->is_stall_reported = transfer->is_stalled;
+    problems_set(core, "StateOutdated", PROBLEM_ERROR,
+                 transfer->is_stalled
+                     ? "this node is behind its peers and serves outdated objects, "
+                       "because writes to its disk fail or hang"
+                     : NULL);
+}
+
+bool core_is_behind(const struct core *core)
+{
+    const struct transfer_pace *transfer = &core->transfer;
+    return core->bootstrap.pending || transfer->is_behind || transfer->is_unfinished ||
+           transfer->is_stalled || (transfer->source != 0 && !core->synced);
+}
+
 void transfers_settle(struct core *core)
 {
     struct transfer_pace *transfer = &core->transfer;
@@ -200,6 +229,7 @@ void transfers_settle(struct core *core)
         transfer->is_behind = transfer->source != 0;
     if (transfer->source != 0)
         continue_transfer(core);
+    report_stall(core);
     transfer->settled_sequence = core->persist_sequence;
     transfer->settled_learned = core->records_learned;
     transfer->is_unfinished = transfer->is_unfinished && has_possible_source(core);

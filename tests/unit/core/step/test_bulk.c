@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
+#include "shoal/majority.h"
 #include "shoal/volume_moves.h"
 #include "store/sync.h"
 #include "tests/unit/core/step/cluster.h"
@@ -180,6 +182,42 @@ START_TEST(a_returning_node_is_not_synchronized_during_a_transfer)
 }
 END_TEST
 
+static bool is_reported_outdated(size_t observer, size_t peer)
+{
+    const struct core_member_details details =
+        core_member_details(c.peers[observer].core, c.peers[peer].node);
+    for (size_t i = 0; i < details.problems_count; i++)
+        if (bytes_equal_string(details.problems[i].reason, "StateOutdated"))
+            return true;
+    return false;
+}
+
+START_TEST(a_node_that_restarts_on_a_full_disk_says_that_it_is_behind)
+{
+    join_slowly(0);
+    cluster_kill(&c, 2);
+    c.peers[2].has_object = true;
+    c.peers[2].unsynchronized = false;
+    cluster_start(&c, 2);
+    c.peers[2].disk_stuck = true;
+    cluster_run(&c, 1000);
+    bool was_reported = false;
+    for (int ms = 0; ms < 60000; ms += 50) {
+        struct core_stats stats;
+        core_stats(c.peers[2].core, &stats);
+        ck_assert_msg(core_is_behind(c.peers[2].core) || stats.objects >= 5000, "after %d ms", ms);
+        ck_assert(!core_is_behind(c.peers[0].core));
+        was_reported |= is_reported_outdated(0, 2);
+        cluster_run(&c, 50);
+    }
+    ck_assert(was_reported);
+    c.peers[2].disk_stuck = false;
+    cluster_agree(&c, 5000);
+    cluster_run(&c, 3000);
+    ck_assert(!core_is_behind(c.peers[2].core) && !is_reported_outdated(0, 2));
+}
+END_TEST
+
 /* One peer has 2,000 new records. As gossip, each would be sent at least four times per peer. Fails
  * if `spread_left` is unlimited for streams. */
 START_TEST(bulk_records_are_not_gossiped)
@@ -333,6 +371,7 @@ int main(void)
     tcase_add_test(tcase, a_transfer_waits_for_the_disk);
     tcase_add_test(tcase, a_new_node_votes_once_it_has_the_state);
     tcase_add_test(tcase, a_returning_node_is_not_synchronized_during_a_transfer);
+    tcase_add_test(tcase, a_node_that_restarts_on_a_full_disk_says_that_it_is_behind);
     tcase_add_test(tcase, bulk_records_are_not_gossiped);
     tcase_add_test(tcase, a_few_missed_records_are_gossiped);
     tcase_add_test(tcase, hinted_records_are_sent_by_datagram);

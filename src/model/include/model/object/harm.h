@@ -11,6 +11,9 @@
     MODEL_HARM_SECOND_WRITER, MODEL_HARM_STRANDED_POD, MODEL_HARM_STRANDED_BY_VOLUME,              \
         MODEL_HARM_LOCKOUT
 
+/* The warning on each read from a node that knows that its copy is outdated. */
+#define MODEL_WARNING_BEHIND "this node is behind its peers, so objects may be outdated or missing"
+
 /* A request with this header fails with MODEL_CONFIRM_STATUS (RFC 6585 3) and changes nothing if it
  * gets such a warning. The client can then ask its user, and repeat it without the header. */
 #define MODEL_CONFIRM_HEADER "Shoal-Confirm"
