@@ -53,3 +53,6 @@ test('api/cost',
   executable('test_api_cost', 'test_cost.c', dependencies: api_test_dep, c_args: gnu_source,
     link_args: '-Wl,--wrap=wire_peek_map,--wrap=wire_assignment_decode,--wrap=store_next_object,--wrap=store_node_status'),
   suite: 'unit', timeout: 120)
+test('api/state_growth',
+  executable('test_api_state_growth', 'test_state_growth.c', dependencies: [api_test_dep, disk_dep], c_args: gnu_source),
+  suite: 'unit', timeout: 300)

@@ -104,6 +104,10 @@ static void step(struct rig *rig, const struct event *event)
     struct event input = *event;
     input.traces_messages = rig->api != NULL && api_is_tracing(rig->api);
     core_step(rig->core, rig->now, &input, &effects);
+    /* These come first, because other effects start nested steps, whose writes are later. */
+    for (size_t i = 0; i < effects.count && rig->on_persist != NULL; i++)
+        if (effects.items[i].kind == EFFECT_PERSIST)
+            rig->on_persist(&effects.items[i]);
     for (size_t i = 0; i < effects.count; i++) {
         const struct effect *effect = &effects.items[i];
         switch (effect->kind) {

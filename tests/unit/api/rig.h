@@ -98,6 +98,8 @@ struct rig {
     uint64_t data_key_first, data_key; /* 0 if no key exists yet. */
     /* Called before a pod is started or stopped; may be NULL. */
     void (*on_pod_effect)(const struct effect *effect);
+    /* Called for each write to the disk; may be NULL. */
+    void (*on_persist)(const struct effect *effect);
     /* Called for each message to a peer; may be NULL. */
     void (*on_send)(const struct effect *effect);
 };
