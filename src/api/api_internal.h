@@ -82,8 +82,9 @@ struct api {
     bool services_known;
     struct keyset endpoints;   /* Key hashes of the existing Endpoints and EndpointSlices. */
     uint64_t api_service_hash; /* Of the endpoints of the API's Service, as last reported. */
-    TAILQ_HEAD(, remainder) remainders; /* Of paged lists, least recently used first. */
-    struct rendered_cache *rendered;    /* See lookup/rendered.h. NULL until needed. */
+    TAILQ_HEAD(, paged_list) paged_lists; /* Least recently used first. */
+    uint64_t last_paged_list_id;
+    struct rendered_cache *rendered; /* See lookup/rendered.h. NULL until needed. */
     struct works work;
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;

@@ -173,7 +173,7 @@ void change_log_untrack(struct change_log *log, enum model_kind kind, const char
 static size_t change_bytes(const struct change *change)
 {
     return sizeof(*change) + change->before.size_bytes + change->attributes.size_bytes +
-           change->text.size_bytes;
+           change->text.size_bytes + change->previous_text.size_bytes;
 }
 
 static void drop_oldest(struct change_log *log, struct kind_log *of)
@@ -232,13 +232,15 @@ void change_log_append(struct change_log *log, struct instant now, enum model_ki
                           .boot_ms = now.boot_ms,
                           .before = object->attributes,
                           .attributes = state->attributes,
-                          .text = state->text};
+                          .text = state->text,
+                          .previous_text = state->previous_text};
     struct change *change = mem_alloc(1, change_bytes(&head));
     uint8_t *at = (uint8_t *)(change + 1);
     *change = head;
     change->before = place(&at, head.before);
     change->attributes = place(&at, head.attributes);
     change->text = place(&at, head.text);
+    change->previous_text = place(&at, head.previous_text);
     if (change->older != NULL)
         change->older->newer = change;
     object->latest = change;

@@ -36,6 +36,7 @@ struct object_state {
     uint64_t digest;         /* A hash of the JSON text with `own_revision`; 0 if unknown. */
     struct bytes attributes; /* What selectors compare; see `model_attributes_write`. */
     struct bytes text;
+    struct bytes previous_text; /* See `struct change`. */
     bool is_generated; /* It is not stored, so nothing else has its text when it is deleted. */
 };
 
@@ -64,6 +65,8 @@ struct change {
     boot_ms_t boot_ms;
     struct bytes before; /* The previous attributes. Empty if unknown, and for CHANGE_ADDED. */
     struct bytes attributes, text; /* For CHANGE_DELETED, those of the last state. */
+    /* The text before this change. Empty unless a later page of a list may need it. */
+    struct bytes previous_text;
 };
 
 struct change_log;

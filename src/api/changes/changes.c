@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/changes/notes.h"
@@ -22,7 +23,8 @@ TREE_GENERATE(notes, note, by_key, compare)
 
 static size_t note_bytes(const struct note *note)
 {
-    return sizeof(*note) + strlen(note->key) + 1 + note->report.last.capacity_bytes;
+    return sizeof(*note) + strlen(note->key) + 1 + note->report.last.capacity_bytes +
+           note->report.replaced.capacity_bytes;
 }
 
 struct note *note_from(const struct changes *changes, const char *key)
@@ -75,6 +77,7 @@ void note_remove(struct changes *changes, struct note *note)
     RB_REMOVE(notes, &changes->notes, note);
     TAILQ_REMOVE(&changes->queues[note->queue], note, link);
     buf_fini(&note->report.last);
+    buf_fini(&note->report.replaced);
     mem_free(note);
 }
 
@@ -114,6 +117,18 @@ bool changes_are_logged(const struct api *api, enum model_kind kind)
     return api->changes->kinds[kind].until_boot_ms != 0;
 }
 
+void changes_keep_states(struct api *api, enum model_kind kind, uint64_t position)
+{
+    struct interest *interest = &api->changes->kinds[kind];
+    interest->paged_position = max_u64(interest->paged_position, position);
+}
+
+uint64_t changes_paged_position(const struct api *api, enum model_kind kind)
+{
+    const uint64_t position = api->changes->kinds[kind].paged_position;
+    return (position >> 16) + CHANGE_LOG_KEEP_MS >= api_now(api).wall_ms ? position : 0;
+}
+
 /* Returns the note for `key`, or NULL if the change is not logged. */
 static struct note *report(struct api *api, const char *key, enum effect_change change,
                            struct bytes last, bool assigned)
@@ -137,6 +152,13 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
         note->report.assigned = assigned;
         buf_append(&note->report.last, last.data, last.size_bytes);
         changes->notes_bytes += note->report.last.capacity_bytes;
+    }
+    /* A pod is made from more than its object. */
+    if (change == EFFECT_CHANGED && last.size_bytes > 0 && !kind->standalone &&
+        !note->report.vanished && note->report.replaced.size_bytes == 0 &&
+        changes_paged_position(api, kind->kind) != 0) {
+        buf_append_bytes(&note->report.replaced, last);
+        changes->notes_bytes += note->report.replaced.capacity_bytes;
     }
     if (changes->notes_bytes <= NOTES_BYTES_MAX || changes->is_rendering)
         return note;
@@ -247,6 +269,9 @@ json_t *changes_rewind(struct api *api, const struct model_kind_info *kind,
         change = change->older;
     if (change->position <= position)
         return change->type != CHANGE_DELETED ? render_object(api, kind, change) : NULL;
+    if (change->previous_text.size_bytes > 0)
+        return render_object(
+            api, kind, &(struct change){.object = change->object, .text = change->previous_text});
     if (!change_matched_before(change, kind, query))
         return NULL;
     /* The event of a deletion has a later revision than the last state. */

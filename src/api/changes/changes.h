@@ -30,6 +30,8 @@ bool changes_pod_slot(const struct api *api, const char *key, struct wire_slot *
 
 /* ---- Requests */
 
+/* Makes the log keep the states that the objects of a kind have at `position`, for later pages. */
+void changes_keep_states(struct api *api, enum model_kind kind, uint64_t position);
 /* Remembers what selectors see of an object, to tell later whether it starts or stops matching. */
 void changes_remember(struct api *api, const struct model_kind_info *kind, const char *key,
                       struct object_state state);
@@ -60,7 +62,7 @@ json_t *revision_of_variant(uint64_t revision, uint64_t hash);
 /* Reports that the object `key` may have changed. It is rendered with `object_find` in the next
  * `api_stepped` or `api_tick`, and is logged if it differs from its last rendering. EFFECT_APPEARED
  * means that clients could not see the object before. For a deletion, `last` is the final state
- * from EFFECT_NOTIFY, or empty. */
+ * from EFFECT_NOTIFY, and for a change, the replaced version. It may be empty. */
 void change_note(struct api *api, const char *key, enum effect_change change, struct bytes last);
 /* Returns 0 if the object has no UID. */
 uint64_t render_uid_hash(const json_t *item);

@@ -16,6 +16,7 @@ struct change_report {
     bool vanished; /* It was deleted. It may have been created again. */
     bool assigned; /* `last` is an assignment. */
     struct buf last;
+    struct buf replaced; /* The first version that was replaced, if a paged list may need it. */
 };
 
 /* The time that computed changes of kinds without a watch can save up for a burst. */
@@ -38,6 +39,7 @@ struct note {
 
 struct interest {
     size_t watches_count;
+    uint64_t paged_position; /* Of the latest list that has further pages, or 0. */
     boot_ms_t until_boot_ms; /* When logging ends without a watch; 0 if the kind is not logged. */
 };
 
@@ -64,6 +66,8 @@ struct note *note_from(const struct changes *changes, const char *key);
 struct note *note_next(struct note *note);
 void note_move(struct changes *changes, struct note *note, enum queue queue);
 void note_remove(struct changes *changes, struct note *note);
+/* Returns the position of the latest list of the kind whose continue token is valid, or 0. */
+uint64_t changes_paged_position(const struct api *api, enum model_kind kind);
 /* Frees the log of a kind and the reports that wait for it. */
 void notes_clear_kind(struct api *api, enum model_kind kind);
 /* Returns the key of an object, or "" if it has none. */

@@ -99,8 +99,10 @@ static bool add_items(struct listing *listing, const struct service *service)
     for (size_t i = 0; i < count && !listing->stopped; i++) {
         if (!is_after_cursor(listing->cursor, service, i))
             continue;
-        listing->stopped = !listing->add(listing->context,
-                                         with_revision(listing->present(listing->api, service, i)));
+        listing->stopped = !listing->add(
+            listing->context, listing->cursor->is_counting
+                                  ? json_null()
+                                  : with_revision(listing->present(listing->api, service, i)));
         if (!listing->stopped)
             TEXT_FORMAT(listing->cursor->after, "%s/%s %zu", service->namespace_name, service->name,
                         i);

@@ -145,7 +145,9 @@ static bool emit_implicit(struct merge *merge, const char *last)
         const struct resource_path path = {merge->kind, key.namespace_name, key.name, NULL};
         if (!implicit_exists(merge->api, &path))
             continue;
-        if (!merge->add(merge->context, implicit_present(merge->api, &path)))
+        if (!merge->add(merge->context, merge->cursor->is_counting
+                                            ? json_null()
+                                            : implicit_present(merge->api, &path)))
             return false;
         TEXT_COPY(merge->cursor->after, text);
     }

@@ -243,7 +243,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
     CORE_MEMBERS_FOREACH (member, api->host.core) {
         if (member->node <= after || !core_member_is_listed(api->host.core, member))
             continue;
-        if (!add(context, nodes_present(api, member)))
+        if (!add(context, cursor->is_counting ? json_null() : nodes_present(api, member)))
             return false;
         TEXT_FORMAT(cursor->after, "%" PRIu64, member->node);
     }

@@ -83,7 +83,9 @@ bool backend_each(struct api *api, const struct model_kind_info *kind, const cha
     for (struct text_entry *entry = text_table_after(&cache->objects, after);
          entry != NULL && string_has_prefix(entry->object.key, prefix);
          entry = text_table_next(entry)) {
-        if (!add(context, present_entry(cache, entry)))
+        if (!add(context, cursor->is_counting && !entry->object.deleted
+                              ? json_null()
+                              : present_entry(cache, entry)))
             return false;
         TEXT_COPY(cursor->after, entry->object.key);
     }

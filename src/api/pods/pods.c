@@ -104,6 +104,8 @@ static struct presented present_listed(struct pod_listing *listing,
 {
     char uid[MODEL_UID_TEXT_BYTES], node[256];
     const struct model_kind_info *kind = model_kind_info(workload->kind);
+    if (listing->cursor->is_counting)
+        return (struct presented){.tree = json_null()};
     bool is_brief = listing->cursor->is_summary && !kind->standalone;
     if (is_brief && assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return no_pod;
@@ -136,7 +138,8 @@ static bool add_pod(struct pod_listing *listing, const struct wire_assignment *a
         return false;
     listing->at = pods_cursor_at(assignment);
     listing->is_at_separate = is_separate;
-    encode_cursor(listing, listing->cursor);
+    if (!listing->cursor->is_counting)
+        encode_cursor(listing, listing->cursor);
     return true;
 }
 
@@ -149,6 +152,8 @@ static struct presented present_pending(struct pod_listing *listing,
         !core_pod_is_pending(listing->api->host.core, object->uid) &&
         !model_deletion_of(object->body).has_finalizers)
         return no_pod;
+    if (listing->cursor != NULL && listing->cursor->is_counting)
+        return (struct presented){.tree = json_null()};
     return pod_build_stored(listing, object);
 }
 
@@ -183,8 +188,11 @@ static bool add_assigned_pods(struct pod_listing *listing)
     listing->is_at_separate = strstr(listing->cursor->after, ".s") != NULL;
     STORE_PODS_FOREACH (assignment, core_store(listing->api->host.core), listing->namespace_name,
                         &at, listing->cursor->is_summary)
-        if (!add_pod(listing, assignment))
+        if (!add_pod(listing, assignment)) {
+            if (listing->cursor->is_counting)
+                encode_cursor(listing, listing->cursor);
             return false;
+        }
     list_next_part(listing->cursor);
     return true;
 }

@@ -1,7 +1,7 @@
 /* Serves lists. A list of 12,000 pods is 24 MB, so items are written one at a time, over many event
  * loop iterations. The list's resourceVersion is the position of the change log at its start, and a
- * watch from there reports every concurrent change. With `limit`, the items after the first page
- * are kept in a remainder, from which the later pages are served. */
+ * watch from there reports every concurrent change. With `limit`, the snapshot pauses after each
+ * page, and takes the objects that change meanwhile from the log. */
 #include <inttypes.h>
 
 #include "base/bytes.h"
@@ -11,8 +11,8 @@
 #include "src/api/changes/changes.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/read/paged_lists.h"
 #include "src/api/read/read.h"
-#include "src/api/read/remainders.h"
 #include "src/api/request/pending.h"
 #include "src/api/watch/flush.h"
 #include "src/api/watch/snapshot.h"
@@ -22,6 +22,8 @@
 #define CHUNK_BYTES ((size_t)64 << 10)
 /* How long a client can repeat its request for the last page. */
 #define LAST_PAGE_KEEP_MS 10000
+/* The number of objects that are counted between two looks at the clock. */
+#define COUNTED_PER_LOOK 256
 
 /* ---- The response */
 
@@ -34,31 +36,30 @@ struct list_response {
     /* Where the list continues after its last item. Only this goes into a token, because `cursor`
      * also names the objects that the client may not see, such as the pods of other namespaces. */
     struct list_cursor after_item;
-    bool is_at_item; /* `cursor` directly follows the last item. */
-    struct snapshot snapshot;
-    uint64_t limit, count;       /* Of the items in this page. */
-    struct remainder *remainder; /* NULL while the list fits into one page. */
-    size_t next;                 /* The index of its first item that is not in this page. */
-    bool taken;                  /* True if an item was processed in this event loop iteration. */
-    bool listed;                 /* The last item is in `queue` or has passed it. */
-    bool has_items;              /* The text has an item. */
+    bool is_at_item;                         /* `cursor` directly follows the last item. */
+    struct snapshot *snapshot, own_snapshot; /* The former is that of `paged`, if there is one. */
+    struct paged_list *paged;
+    /* Its earlier pages are unknown, so it can only continue while nothing changes. */
+    bool has_lost_progress;
+    uint64_t limit, count;  /* Of the items in this page. */
+    bool has_more;          /* Another page follows. */
+    size_t remaining_count; /* Of the items after this page, as far as they are counted. */
+    size_t looked_count;    /* The objects that the count has visited. */
+    bool taken;             /* True if an item was processed in this event loop iteration. */
+    bool listed;            /* The last item is in `queue` or has passed it. */
+    bool has_items;         /* The text has an item. */
     struct conversion_queue *queue;
     struct buf text;
 };
 
-static bool has_more(const struct list_response *list_response)
-{
-    return list_response->remainder != NULL &&
-           list_response->next < list_response->remainder->count;
-}
-
 static void list_response_fini(void *state)
 {
     struct list_response *list_response = state;
-    remainder_release(list_response->request->api, list_response->remainder,
-                      has_more(list_response) ? CHANGE_LOG_KEEP_MS : LAST_PAGE_KEEP_MS);
+    const bool is_finished = list_response->listed && !list_response->has_more;
+    paged_list_release(list_response->request->api, list_response->paged,
+                       is_finished ? LAST_PAGE_KEEP_MS : CHANGE_LOG_KEEP_MS);
     conversion_queue_free(list_response->queue);
-    snapshot_fini(&list_response->snapshot);
+    snapshot_fini(&list_response->own_snapshot);
     view_fini(&list_response->view);
     buf_fini(&list_response->text);
     mem_free(list_response->namespace_name);
@@ -98,25 +99,18 @@ static void put_separator(struct list_response *list_response)
     list_response->has_items = true;
 }
 
-/* The tag of a queued item says where it goes. */
-enum { TAG_PAGE, TAG_REMAINDER };
-
 static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
 {
     struct list_response *list_response = state;
     struct api_request *request = list_response->request;
-    buf_auto_t kept = BUF_INIT;
-    if (matches && tag == TAG_PAGE)
-        put_separator(list_response);
-    if (matches)
-        (void)view_list_item(&list_response->view, request->api,
-                             (struct presented){.tree = present_diagnostics(
-                                                    request, list_response->view.kind, item)},
-                             tag == TAG_PAGE ? &list_response->text : &kept);
-    else
+    if (!matches) {
         json_decref(item);
-    if (tag == TAG_REMAINDER)
-        remainder_add_text(request->api, list_response->remainder, bytes_of_buf(&kept));
+        return;
+    }
+    put_separator(list_response);
+    item = present_diagnostics(request, list_response->view.kind, item);
+    (void)view_list_item(&list_response->view, request->api, (struct presented){.tree = item},
+                         &list_response->text);
 }
 
 /* Returns `item` as a tree alone if it has to pass the queue, and none if that rejects it. */
@@ -132,16 +126,12 @@ static struct presented prepare(struct list_response *list_response, struct pres
     return (struct presented){.tree = is_admitted ? json_incref(tree) : NULL};
 }
 
-static void put_prepared(struct list_response *list_response, unsigned tag, struct presented item)
+static void put_prepared(struct list_response *list_response, struct presented item)
 {
     const struct view *view = &list_response->view;
     struct api *api = list_response->request->api;
-    /* Rows and metadata are much smaller than objects, so a remainder holds more of them. */
     if ((item.text == NULL && !list_response->cursor.is_summary) || view->table || view->partial) {
-        conversion_queue_push(list_response->queue, tag, view_tree(view, api, item));
-    } else if (tag == TAG_REMAINDER) {
-        remainder_add_object(api, list_response->remainder, view, item.text);
-        presented_release(item);
+        conversion_queue_push(list_response->queue, 0, view_tree(view, api, item));
     } else {
         put_separator(list_response);
         (void)view_list_item(view, api, item, &list_response->text);
@@ -151,7 +141,6 @@ static void put_prepared(struct list_response *list_response, unsigned tag, stru
 static bool put_item(void *context, struct presented item)
 {
     struct list_response *list_response = context;
-    struct api *api = list_response->request->api;
     if (list_response->is_at_item)
         list_response->after_item = list_response->cursor;
     list_response->is_at_item = false;
@@ -162,46 +151,80 @@ static bool put_item(void *context, struct presented item)
     item = prepare(list_response, item);
     if (!presented_exists(item))
         return true;
-    list_response->is_at_item = true;
-    if (list_response->count < list_response->limit) {
-        list_response->count++;
-        put_prepared(list_response, TAG_PAGE, item);
-        return true;
-    }
-    if (list_response->remainder == NULL)
-        list_response->remainder = remainder_new(list_response->request, list_response->view.kind,
-                                                 list_response->snapshot.revision);
-    if (!remainder_add(api, list_response->remainder, &list_response->after_item)) {
+    if (list_response->count == list_response->limit) {
         presented_release(item);
+        list_response->has_more = true;
+        changes_keep_states(list_response->request->api, list_response->view.kind->kind,
+                            list_response->cursor.position);
         return false;
     }
-    put_prepared(list_response, TAG_REMAINDER, item);
+    list_response->is_at_item = !list_response->snapshot->is_restoring;
+    list_response->count++;
+    put_prepared(list_response, item);
     return true;
 }
 
-/* Appends the continue token. As in Kubernetes, a list with selectors has no count. */
+/* ---- Later pages */
+
+/* As in Kubernetes, a list with selectors has no count. */
+static bool has_count(const struct list_response *list_response)
+{
+    const struct model_query *query = &list_response->view.query;
+    return query->labels_count + query->fields_count == 0 &&
+           !conversion_queue_selects(list_response->queue);
+}
+
+static bool count_item(void *context, json_t *item)
+{
+    struct list_response *list_response = context;
+    json_decref(item);
+    if (++list_response->looked_count % COUNTED_PER_LOOK == 0 &&
+        !work_has_budget(list_response->request->api))
+        return false;
+    list_response->remaining_count += item != NULL;
+    return true;
+}
+
+/* Counts the items of the later pages once, without rendering them. Returns false to pause. */
+static bool count_remaining(struct list_response *list_response)
+{
+    if (!list_response->has_more || !has_count(list_response) || list_response->paged != NULL)
+        return true;
+    list_response->cursor.is_counting = true;
+    return list_each(list_response->request->api, &list_response->path, &list_response->cursor,
+                     count_item, list_response);
+}
+
+/* Keeps the snapshot for the next page, and appends its continue token. */
 static void put_continuation(struct list_response *list_response)
 {
-    struct remainder *remainder = list_response->remainder;
-    const struct model_query *query = &list_response->view.query;
-    remainder->is_complete = true;
-    remainder_cursor(remainder, list_response->next, &list_response->cursor);
+    const uint64_t revision = list_response->snapshot->revision;
+    struct list_page page = {.taken_count = list_response->snapshot->taken_count};
+    size_t items_count = page.taken_count + list_response->remaining_count;
+    if (list_response->paged == NULL && !list_response->has_lost_progress) {
+        list_response->paged = paged_list_new(list_response->request, list_response->snapshot);
+        list_response->paged->items_count = items_count;
+    }
+    if (list_response->paged != NULL) {
+        page.list_id = list_response->paged->id;
+        items_count = list_response->paged->items_count;
+    }
     buf_append_text(&list_response->text, ",\"continue\":");
-    list_token_write(list_response->snapshot.revision, &list_response->cursor,
-                     &list_response->text);
-    if (query->labels_count + query->fields_count == 0 && !remainder->is_truncated &&
-        !conversion_queue_selects(list_response->queue))
-        buf_printf(&list_response->text, ",\"remainingItemCount\":%zu",
-                   remainder->count - list_response->next);
+    list_token_write(revision, page, &list_response->after_item, &list_response->text);
+    if (has_count(list_response) && items_count > page.taken_count)
+        buf_printf(&list_response->text, ",\"remainingItemCount\":%" PRIu64,
+                   items_count - page.taken_count);
 }
+
+/* ---- Requests */
 
 /* Finishes the list with its metadata, which comes last because it holds the continue token. */
 static void end(struct list_response *list_response)
 {
     struct api_request *request = list_response->request;
     buf_printf(&list_response->text, "],\"metadata\":{\"resourceVersion\":\"%" PRIu64 "\"",
-               list_response->snapshot.revision);
-    if (has_more(list_response)) {
+               list_response->snapshot->revision);
+    if (list_response->has_more) {
         put_continuation(list_response);
     } else if (list_response->view.kind->is_custom && view_is_plain(&list_response->view)) {
         /* Kubernetes always has this field here, and untyped clients index it. */
@@ -228,51 +251,16 @@ static bool pump(void *state)
             list_each_presented(list_response->request->api, &list_response->path,
                                 &list_response->cursor, put_item, list_response);
     else if (!list_response->listed)
-        list_response->listed =
-            snapshot_each(list_response->request->api, &list_response->snapshot,
-                          &list_response->path, &list_response->view, &list_response->cursor,
-                          put_item, list_response) ||
-            (list_response->remainder != NULL && list_response->remainder->is_truncated);
+        list_response->listed = snapshot_each(list_response->request->api, list_response->snapshot,
+                                              &list_response->path, &list_response->view,
+                                              &list_response->cursor, put_item, list_response) ||
+                                list_response->has_more;
     if (!list_response->listed && !conversion_queue_is_full(list_response->queue))
         return true;
-    if (conversion_queue_flush(list_response->queue))
-        end(list_response);
-    return false;
-}
-
-/* If the page has to be cut off, a retry finds no remainder, and gets 410. */
-static void fail_rotated(struct list_response *list_response)
-{
-    list_response->remainder->is_complete = false;
-    if (list_response->request->response.is_chunked)
-        respond_raw_end(list_response->request);
-    else
-        respond_failure(list_response->request, 410, "Expired", NULL,
-                        "the continue token has expired, because the encryption key was rotated");
-}
-
-/* Produces a later page. */
-static bool pump_remainder(void *state)
-{
-    struct list_response *list_response = state;
-    struct remainder *remainder = list_response->remainder;
-    list_response->taken = false;
-    for (; list_response->next < remainder->texts_count &&
-           list_response->count < list_response->limit;
-         list_response->next++) {
-        const struct remainder_item *item = &remainder->items[list_response->next];
-        if (item->text_bytes == 0 && item->shared == NULL)
-            continue;
-        if (!take_turn(list_response))
-            return true;
-        list_response->count++;
-        put_separator(list_response);
-        if (!remainder_put_text(list_response->request->api, remainder, item, &list_response->view,
-                                &list_response->text)) {
-            fail_rotated(list_response);
-            return false;
-        }
-    }
+    if (!conversion_queue_flush(list_response->queue))
+        return false;
+    if (!count_remaining(list_response))
+        return true;
     end(list_response);
     return false;
 }
@@ -291,17 +279,18 @@ static void resume(void *state, const char *failure)
 }
 
 /* Responds with 410 and returns true if the list cannot be served at the client's revision. That
- * takes a remainder, unless nothing has changed since. After an expired token, the response has
- * another one that continues with the current state. */
+ * takes its progress and the log since then, unless nothing has changed. After an expired token,
+ * the response has another one that continues with the current state. */
 static bool reject_expired(const struct list_response *list_response,
                            const struct list_options *options)
 {
     struct api_request *request = list_response->request;
     struct api *api = request->api;
     buf_auto_t body = BUF_INIT;
-    const bool is_past = list_response->remainder == NULL &&
-                         list_response->cursor.position <
-                             change_log_newest(api->change_log, list_response->view.kind->kind);
+    const enum model_kind kind = list_response->view.kind->kind;
+    const bool is_past = list_response->cursor.position <
+                         (list_response->paged != NULL ? change_log_lost(api->change_log, kind)
+                                                       : change_log_newest(api->change_log, kind));
     if (options->exact && is_past) {
         respond_failure(request, 410, "Expired", NULL,
                         "too old resource version: past states of a list are not kept");
@@ -312,7 +301,7 @@ static bool reject_expired(const struct list_response *list_response,
         return false;
     buf_append_text(&body,
                     "{\"kind\":\"Status\",\"apiVersion\":\"v1\",\"metadata\":{\"continue\":");
-    list_token_write(0, &options->cursor, &body);
+    list_token_write(0, (struct list_page){.list_id = 0}, &options->cursor, &body);
     buf_append_text(&body, "},\"status\":\"Failure\",\"message\":\"the continue token has expired: "
                            "list again without it, or use the token in this response to read the "
                            "remaining objects in their current state\",\"reason\":\"Expired\","
@@ -340,23 +329,26 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         .view = *view,
         .path = *path,
         .cursor = options->cursor,
+        .after_item = options->cursor,
         .limit = options->limit > 0 ? options->limit : UINT64_MAX,
-        .snapshot = {.stage = has_revision ? SNAPSHOT_SCANNING : SNAPSHOT_OPENING,
-                     .revision = options->revision,
-                     .is_partial = options->continues}};
+        .own_snapshot = {.stage = has_revision ? SNAPSHOT_SCANNING : SNAPSHOT_OPENING,
+                         .revision = options->revision,
+                         .is_partial = options->continues}};
+    if (options->continues)
+        list_response->paged = paged_list_resume(request, options);
+    list_response->snapshot = list_response->paged != NULL ? &list_response->paged->snapshot
+                                                           : &list_response->own_snapshot;
+    list_response->has_lost_progress =
+        options->continues && has_revision && list_response->paged == NULL;
     list_response->cursor.is_summary = is_summary;
     list_response->queue =
         conversion_queue_new(request, &list_response->view,
                              (struct conversion_sink){put_converted, resume, list_response});
-    list_response->cursor.position = revision_position(api, list_response->snapshot.revision);
+    list_response->cursor.position = revision_position(api, list_response->snapshot->revision);
     list_response->path.namespace_name = list_response->namespace_name =
         mem_strdup(path->namespace_name);
     list_response->path.name = list_response->name =
         path->name != NULL ? mem_strdup(path->name) : NULL;
-    if (options->continues)
-        list_response->remainder = remainder_find(request, options, &list_response->next);
-    if (list_response->remainder != NULL)
-        request->pending.produce = pump_remainder;
     if (reject_expired(list_response, options))
         return;
     /* A user who lists one name may not be allowed to learn about others. */

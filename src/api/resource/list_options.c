@@ -38,20 +38,30 @@ static bool parse_number(struct api_request *request, const char *name, bool is_
     return false;
 }
 
-/* ---- Continue tokens: "REVISION.PART.AFTER". Revision 0 continues with the current state. */
+/* ---- Continue tokens: "REVISION[-LIST-TAKEN].PART.AFTER". Revision 0 continues with the current
+ * state. */
 
-void list_token_write(uint64_t revision, const struct list_cursor *cursor, struct buf *text)
+void list_token_write(uint64_t revision, struct list_page page, const struct list_cursor *cursor,
+                      struct buf *text)
 {
     buf_auto_t token = BUF_INIT;
-    buf_printf(&token, "%" PRIu64 ".%u.%s", revision, cursor->part, cursor->after);
+    buf_printf(&token, "%" PRIu64, revision);
+    if (page.list_id != 0)
+        buf_printf(&token, "-%" PRIu64 "-%" PRIu64, page.list_id, page.taken_count);
+    buf_printf(&token, ".%u.%s", cursor->part, cursor->after);
     model_json_write_string((struct bytes){token.data, token.size_bytes}, text);
 }
 
 static bool take_token(const char *text, struct list_options *options)
 {
     char *at = NULL;
-    if (!take_number(text, &at, &options->revision) || *at != '.' || at[1] < '0' || at[1] > '9' ||
-        at[2] != '.' || strlen(at + 3) >= sizeof(options->cursor.after))
+    if (!take_number(text, &at, &options->revision))
+        return false;
+    if (*at == '-' && (!take_number(at + 1, &at, &options->page.list_id) || *at != '-' ||
+                       !take_number(at + 1, &at, &options->page.taken_count)))
+        return false;
+    if (*at != '.' || at[1] < '0' || at[1] > '9' || at[2] != '.' ||
+        strlen(at + 3) >= sizeof(options->cursor.after))
         return false;
     options->cursor.part = (unsigned)(at[1] - '0');
     memcpy(options->cursor.after, at + 3, strlen(at + 3) + 1);

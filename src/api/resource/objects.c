@@ -106,7 +106,8 @@ bool list_present(struct api *api, struct list_cursor *cursor, const struct stor
 {
     json_t *summary = NULL;
     /* The hook of a kind may examine the items that it passes on. */
-    const bool is_added = cursor->is_summary && summarize(api, object, kind, &summary)
+    const bool is_added = cursor->is_counting ? add(context, json_null())
+                          : cursor->is_summary && summarize(api, object, kind, &summary)
                               ? add(context, summary)
                           : cursor->take != NULL && api_kind(kind)->each == NULL
                               ? cursor->take(context, present_reusing(api, object, kind))

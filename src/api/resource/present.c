@@ -255,7 +255,7 @@ static json_t *selectable_part(const struct model_kind_info *kind, struct bytes 
     return tree;
 }
 
-/* A later page of a list may need the body after the store has freed it. */
+/* A request may still hold the text when its memo is evicted. */
 static void release_spliced(void *value)
 {
     struct rendered *text = value;

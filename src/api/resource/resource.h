@@ -80,6 +80,7 @@ struct list_cursor {
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     bool takes_outline; /* If true, a pod may lack parts of its spec; see `model_outline_parse`. */
     bool is_summary;    /* Only what `shoal status` shows is needed (docs/reference/problems.md). */
+    bool is_counting;   /* If true, a kind may pass JSON null instead of an object. */
     uint64_t position;  /* The place in the change log whose state is listed, or 0. */
     list_take take; /* If it is set, a kind may call it instead of `add`, with the same context. */
 };
@@ -108,6 +109,11 @@ bool objects_each(struct api *api, const struct model_kind_info *kind, const cha
                   struct list_cursor *cursor, list_item add, void *context);
 
 /* ---- list_options.c */
+/* Names a page of a list that the node keeps. */
+struct list_page {
+    uint64_t list_id;     /* 0 if there is none. */
+    uint64_t taken_count; /* The objects that the earlier pages have selected. */
+};
 struct list_options {
     bool watch;
     uint64_t revision;         /* From resourceVersion or the continue token; 0 if there is none. */
@@ -115,6 +121,7 @@ struct list_options {
     uint64_t limit, timeout_s; /* 0 if there is none. */
     bool continues;
     struct list_cursor cursor;
+    struct list_page page;
     bool initial_events;    /* A watch starts with the existing objects. */
     bool marks_initial_end; /* A bookmark follows them. */
     bool bookmarks;
@@ -122,7 +129,8 @@ struct list_options {
 /* Sends an error response and returns false if the parameters are invalid. */
 bool list_options_parse(struct api_request *request, struct list_options *ret_options);
 /* Appends a continue token as a JSON string. */
-void list_token_write(uint64_t revision, const struct list_cursor *cursor, struct buf *text);
+void list_token_write(uint64_t revision, struct list_page page, const struct list_cursor *cursor,
+                      struct buf *text);
 
 /* ---- present.c */
 json_t *present_object(struct api *api, const struct store_object *object,

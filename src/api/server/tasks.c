@@ -27,7 +27,7 @@
 #include "src/api/lookup/rendered.h"
 #include "src/api/pods/lost_pods.h"
 #include "src/api/pods/missing_versions.h"
-#include "src/api/read/remainders.h"
+#include "src/api/read/paged_lists.h"
 #include "src/api/server/connection.h"
 #include "src/api/server/notifications.h"
 #include "src/api/server/route.h"
@@ -45,7 +45,7 @@ struct api *api_new(const struct api_host *host)
     TAILQ_INIT(&api->ready);
     TAILQ_INIT(&api->work);
     TAILQ_INIT(&api->watches);
-    TAILQ_INIT(&api->remainders);
+    TAILQ_INIT(&api->paged_lists);
     wire_arena_init(&api->arena, 0);
     api->calls = calls_new();
     api->rates = rate_limiter_new();
@@ -97,7 +97,7 @@ void api_free(struct api *api)
     json_decref(api->node_names);
     keyset_fini(&api->endpoints);
     wire_arena_fini(&api->arena);
-    remainders_free(api);
+    paged_lists_free(api);
     rendered_cache_free(api);
     rbac_index_close(api);
     missing_versions_free(api);
@@ -144,7 +144,7 @@ static const struct {
     {rescaler_tick, rescaler_deadline},
     {definitions_tick, definitions_deadline},
     {webhooks_tick, webhooks_deadline},
-    {remainders_tick, remainders_deadline},
+    {paged_lists_tick, paged_lists_deadline},
     {watches_tick, watches_deadline},
 };
 

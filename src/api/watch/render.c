@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/owner.h"
@@ -156,12 +157,50 @@ static void seal(const struct rendering *rendering, struct buf *text)
     *text = sealed;
 }
 
+/* Returns the stored version from before the reported changes, or NULL if that is unknown. */
+static json_t *replaced_object(const struct rendering *rendering)
+{
+    const struct change_report *report = rendering->report;
+    if (report->kind->standalone || report->kind->unreplicated)
+        return NULL;
+    const struct buf *encoded = report->replaced.size_bytes > 0 ? &report->replaced : &report->last;
+    wire_arena_reset(&rendering->api->arena);
+    json_auto_t *object = last_object(rendering->api, &rendering->path, bytes_of_buf(encoded));
+    const bool has_content = field_at(object, "metadata.creationTimestamp") != NULL;
+    return has_content ? json_incref(object) : NULL;
+}
+
+/* Writes the text of the object before its first change since a list that has further pages. */
+static void write_previous(const struct rendering *rendering, struct buf *text)
+{
+    struct api *api = rendering->api;
+    const struct change_report *report = rendering->report;
+    const struct logged_object *known = known_of(rendering);
+    const struct change *latest = known != NULL ? known->latest : NULL;
+    const uint64_t position = changes_paged_position(api, report->kind->kind);
+    if (position == 0 || (latest != NULL && latest->position > position))
+        return;
+    if (latest != NULL || (known != NULL && known->text.size_bytes > 0)) {
+        buf_append_bytes(text, latest != NULL ? latest->text : known->text);
+        return;
+    }
+    json_auto_t *previous = replaced_object(rendering);
+    if (previous == NULL)
+        return;
+    buf_auto_t attributes = BUF_INIT;
+    const struct object_state state = render_state(report->kind, previous, &attributes);
+    change_log_remember(api->change_log, report->kind->kind, report->key, &state);
+    model_json_write(previous, text);
+    if (report->kind->sealed)
+        seal(rendering, text);
+}
+
 static void append(const struct rendering *rendering, enum change_type type, json_t *item)
 {
     const struct change_report *report = rendering->report;
     const struct logged_object *known = known_of(rendering);
     struct change_log *log = rendering->api->change_log;
-    buf_auto_t attributes = BUF_INIT, text = BUF_INIT;
+    buf_auto_t attributes = BUF_INIT, text = BUF_INIT, previous = BUF_INIT;
     struct object_state state = render_state(report->kind, item, &attributes);
     model_json_write(item, &text);
     state.digest = hash64(text.data, text.size_bytes, 0);
@@ -176,6 +215,9 @@ static void append(const struct rendering *rendering, enum change_type type, jso
         if (report->kind->sealed)
             seal(rendering, &text);
         state.text = (struct bytes){text.data, text.size_bytes};
+        if (type != CHANGE_ADDED)
+            write_previous(rendering, &previous);
+        state.previous_text = bytes_of_buf(&previous);
         state.is_generated = render_is_generated(rendering->api, report->kind, report->key);
         change_log_append(log, rendering->now, report->kind->kind, report->key, type, &state);
     }

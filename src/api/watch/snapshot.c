@@ -3,12 +3,12 @@
  * stage waits for reports that arrive after it began, so a busy kind cannot starve it. */
 #include "src/api/watch/snapshot.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
 #include "src/api/changes/notes.h"
@@ -76,14 +76,65 @@ static bool choose_position(struct slice *slice)
 /* Passes an object on as it was at the position. Takes ownership of `item`. */
 static bool pass_selected(struct slice *slice, const char *key, struct presented item)
 {
-    const uint64_t hash = note_key_hash(slice->api, key);
-    item = view_select(slice->view, slice->api, item, slice->cursor->position);
+    struct snapshot *snapshot = slice->snapshot;
+    const uint64_t hash = note_key_hash(slice->api, key), position = slice->cursor->position;
+    /* A change can move an object that was taken to a later place in the list. */
+    if (keyset_has(&snapshot->selected, hash) &&
+        changes_latest_after(slice->api, slice->path->kind, key, position) != NULL) {
+        presented_release(item);
+        item = (struct presented){.tree = NULL};
+    }
+    item = view_select(slice->view, slice->api, item, position);
     const bool is_selected = presented_exists(item);
     if (!slice->add(slice->context, item))
         return false;
-    keyset_set(&slice->snapshot->seen, hash, true);
-    if (is_selected)
-        keyset_set(&slice->snapshot->selected, hash, true);
+    keyset_set(&snapshot->seen, hash, true);
+    if (is_selected) {
+        keyset_set(&snapshot->selected, hash, true);
+        MEM_GROW(snapshot->taken, snapshot->taken_count, snapshot->taken_capacity);
+        snapshot->taken[snapshot->taken_count++] = hash;
+    }
+    return true;
+}
+
+/* Passes on an object that the scan has not met. `change` is one of its changes since the position.
+ */
+static bool pass_missing(struct slice *slice, const struct change *change)
+{
+    json_auto_t *last = render_object(slice->api, slice->path->kind, change);
+    if (render_uid_hash(last) == 0)
+        return true; /* Only its name is known, and a client would take that for the object. */
+    slice->snapshot->is_restoring = true;
+    const bool is_passed =
+        pass_selected(slice, change->object->key, (struct presented){.tree = json_incref(last)});
+    slice->snapshot->is_restoring = false;
+    return is_passed;
+}
+
+/* Returns the first logged object of the path whose key is above `key`, which may be "", or NULL.
+ */
+static const struct logged_object *logged_above(const struct slice *slice, const char *key)
+{
+    char above[MODEL_KEY_TEXT_BYTES_MAX + 1];
+    TEXT_FORMAT(above, "%s\x01", key);
+    const struct logged_object *object = change_log_object_from(
+        slice->api->change_log, slice->path->kind->kind, key[0] != '\0' ? above : slice->prefix);
+    return object != NULL && is_in_path(slice, object->key) ? object : NULL;
+}
+
+/* Visits the deleted objects between the cursor and `key`, so that they keep their place. It finds
+ * none if the cursor is not a key. */
+static bool restore_in_order(struct slice *slice, const char *key)
+{
+    const struct list_cursor *cursor = slice->cursor;
+    if (change_log_newest(slice->api->change_log, slice->path->kind->kind) <= cursor->position ||
+        (cursor->after[0] != '\0' && !string_has_prefix(cursor->after, slice->prefix)))
+        return true;
+    for (const struct logged_object *object = logged_above(slice, cursor->after);
+         object != NULL && strcmp(object->key, key) < 0; object = logged_above(slice, object->key))
+        if (!object->exists && object->latest->position > cursor->position &&
+            is_missing(slice, object->key) && !pass_missing(slice, object->latest))
+            return false;
     return true;
 }
 
@@ -109,7 +160,7 @@ static bool visit_logged(void *context, struct presented item)
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const char *key = presented_key(slice->path->kind, item, text);
     slice->waiting = note_find(slice->api->changes, key);
-    if (slice->waiting != NULL) {
+    if (slice->waiting != NULL || !restore_in_order(slice, key)) {
         presented_release(item);
         return false;
     }
@@ -128,28 +179,20 @@ static bool scan(struct slice *slice)
         changes_render(slice->api, slice->waiting);
         slice->waiting = NULL;
     }
-    return true;
+    return restore_in_order(slice, "\x7f");
 }
 
-/* Visits the objects that were deleted before the scan reached them. */
+/* Visits the other objects that were deleted or moved before the scan reached them. */
 static bool restore(struct slice *slice)
 {
-    const struct model_kind_info *kind = slice->path->kind;
-    struct list_cursor *cursor = slice->cursor;
+    const uint64_t position = slice->cursor->position;
     for (const struct change *change =
-             change_log_after(slice->api->change_log, kind->kind, cursor->position);
+             change_log_after(slice->api->change_log, slice->path->kind->kind, position);
          change != NULL; change = change_log_next(change)) {
-        const bool is_first = change->older == NULL || change->older->position <= cursor->position;
-        if (!is_first || change->type == CHANGE_ADDED || !is_missing(slice, change->object->key))
-            continue;
-        json_auto_t *last = render_object(slice->api, kind, change);
-        if (render_uid_hash(last) == 0)
-            continue; /* Only its name is known, and a client would take that for the object. */
-        if (!pass_selected(slice, change->object->key,
-                           (struct presented){.tree = json_incref(last)}))
+        const bool is_first = change->older == NULL || change->older->position <= position;
+        if (is_first && change->type != CHANGE_ADDED && is_missing(slice, change->object->key) &&
+            !pass_missing(slice, change))
             return false;
-        /* A continue token needs a distinct cursor for each item. These follow all keys. */
-        TEXT_FORMAT(cursor->after, "~%" PRIu64, change->position);
     }
     return true;
 }
@@ -200,18 +243,6 @@ bool snapshot_is_disputed(const struct api *api, const char *prefix, uint64_t po
     return change_log_is_marked(api->change_log, dispute_tag(prefix), position);
 }
 
-/* Returns the next logged object of the path that has not been verified, or NULL. */
-static const struct logged_object *next_unverified(const struct slice *slice)
-{
-    char above[MODEL_KEY_TEXT_BYTES_MAX + 1];
-    const char *verified = slice->snapshot->verified;
-    TEXT_FORMAT(above, "%s\x01", verified);
-    const struct logged_object *object =
-        change_log_object_from(slice->api->change_log, slice->path->kind->kind,
-                               verified[0] != '\0' ? above : slice->prefix);
-    return object != NULL && is_in_path(slice, object->key) ? object : NULL;
-}
-
 /* A computed object can change without a report, as a pod does when its template arrives late. The
  * scan then shows a state that the log lacks. */
 static bool verify(struct slice *slice)
@@ -223,7 +254,7 @@ static bool verify(struct slice *slice)
         return true; /* They come from a partial cache, where absence proves nothing. */
     for (size_t count = 1;
          slice->cursor->position >= change_log_lost(slice->api->change_log, kind->kind) &&
-         (object = next_unverified(slice)) != NULL;
+         (object = logged_above(slice, snapshot->verified)) != NULL;
          count++) {
         const bool fits = fits_log(slice, object);
         TEXT_COPY(snapshot->verified, object->key);
@@ -239,6 +270,30 @@ void snapshot_fini(struct snapshot *snapshot)
 {
     keyset_fini(&snapshot->seen);
     keyset_fini(&snapshot->selected);
+    mem_free(snapshot->taken);
+    snapshot->taken = NULL;
+    snapshot->taken_count = snapshot->taken_capacity = 0;
+}
+
+size_t snapshot_bytes(const struct snapshot *snapshot)
+{
+    return (snapshot->seen.capacity + snapshot->selected.capacity + snapshot->taken_capacity) *
+           sizeof(uint64_t);
+}
+
+bool snapshot_resume(struct snapshot *snapshot, size_t taken_count)
+{
+    if (taken_count > snapshot->taken_count)
+        return false;
+    while (snapshot->taken_count > taken_count) {
+        const uint64_t hash = snapshot->taken[--snapshot->taken_count];
+        keyset_set(&snapshot->seen, hash, false);
+        keyset_set(&snapshot->selected, hash, false);
+    }
+    snapshot->stage = SNAPSHOT_SCANNING;
+    snapshot->end_round = 0;
+    snapshot->verified[0] = '\0';
+    return true;
 }
 
 bool snapshot_each(struct api *api, struct snapshot *snapshot, const struct resource_path *path,
@@ -264,6 +319,5 @@ bool snapshot_each(struct api *api, struct snapshot *snapshot, const struct reso
          snapshot->stage++)
         if (!stages[snapshot->stage](&slice))
             return false;
-    snapshot_fini(snapshot);
     return true;
 }

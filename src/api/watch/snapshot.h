@@ -23,11 +23,18 @@ struct snapshot {
     bool is_partial;    /* The cursor starts in the middle, so missed objects cannot be told. */
     uint64_t end_round; /* The stage ignores reports from this round on; 0 until it begins. */
     struct keyset seen, selected; /* The keys that were visited, and those that `add` took. */
+    uint64_t *taken;              /* The hashes in `selected`, in order. */
+    size_t taken_count, taken_capacity;
+    bool is_restoring; /* The object that is passed to `add` is not at the cursor. */
     char verified[MODEL_KEY_TEXT_BYTES_MAX]; /* The last key that was verified, or "". */
     bool is_disputed; /* It contradicts the log, so no watch can continue it. */
 };
 
 void snapshot_fini(struct snapshot *snapshot);
+size_t snapshot_bytes(const struct snapshot *snapshot);
+/* Prepares to scan again from a cursor, as if only the first `taken_count` objects had been taken.
+ * Returns false if fewer were. */
+bool snapshot_resume(struct snapshot *snapshot, size_t taken_count);
 
 /* Like `list_each_presented`, but it applies `view_select`, and can also pause when its time is up.
  */

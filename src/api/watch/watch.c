@@ -105,6 +105,8 @@ static bool visit_all_existing(struct watch *watch)
                list_each_presented(api, &watch->path, &watch->cursor, visit_existing, watch);
     const bool is_done = snapshot_each(api, &watch->snapshot, &watch->path, &watch->view,
                                        &watch->cursor, visit_existing, watch);
+    if (is_done)
+        snapshot_fini(&watch->snapshot);
     /* The position 0 has expired. */
     watch->start_position = watch->position =
         watch->snapshot.is_disputed ? 0 : watch->cursor.position;

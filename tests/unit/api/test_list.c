@@ -7,10 +7,11 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/prng.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/changes/notes.h"
-#include "src/api/read/remainders.h"
+#include "src/api/read/paged_lists.h"
 #include "tests/unit/api/watcher.h"
 
 #define ROLES   "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles"
@@ -115,14 +116,14 @@ START_TEST(a_later_page_has_the_objects_as_they_were)
 }
 END_TEST
 
-/* Without its remainder, a list continues only if nothing has changed. */
-START_TEST(old_remainders_are_dropped)
+/* Without its progress, a list continues only if nothing has changed. */
+START_TEST(old_paged_lists_are_dropped)
 {
     char url[512];
     again("GET", ROLES "?limit=7", NULL, 200);
     next_url(url);
     rig_turn(&rig, 5);
-    for (int i = 0; i < REMAINDERS_COUNT_MAX; i++)
+    for (int i = 0; i < PAGED_LISTS_COUNT_MAX; i++)
         again("GET", ROLES "?limit=19", NULL, 200);
     if (_i == 1)
         write_role("PUT", 7, "y");
@@ -130,30 +131,21 @@ START_TEST(old_remainders_are_dropped)
     rig.now.boot_ms += 301000;
     rig.now.wall_ms += 301000;
     rig_turn(&rig, 1);
-    ck_assert(TAILQ_EMPTY(&rig.api->remainders));
+    ck_assert(TAILQ_EMPTY(&rig.api->paged_lists));
 }
 END_TEST
 
-/* The tenant's lists would exceed the limit on the count of remainders, or that on their bytes. */
-START_TEST(a_tenant_drops_only_its_own_remainders)
+START_TEST(a_tenant_drops_only_its_own_paged_lists)
 {
-    char url[512], token[65], key[64];
-    for (int i = 0; i < (_i == 0 ? 2 : 20); i++) {
-        buf_auto_t body = BUF_INIT;
-        buf_printf(&body,
-                   "{\"apiVersion\":\"v1\",\"data\":{\"a\":\"%*s\"},\"kind\":\"ConfigMap\","
-                   "\"metadata\":{\"name\":\"c%02d\",\"namespace\":\"default\"}}",
-                   _i == 0 ? 1 : 900000, "", i);
-        TEXT_FORMAT(key, "configmaps/default/c%02d", i);
-        rig_store(&rig, key, buf_text(&body));
-    }
+    char url[512], token[65];
+    again("POST", CONFIGS, "{\"metadata\":{\"name\":\"c\"}}", 201);
     again("POST", "/shoal/v1/access",
           "{\"name\":\"t\",\"role\":\"view\",\"namespace\":\"default\"}", 200);
     TEXT_COPY(token, at(&response, "token"));
     again("GET", ROLES "?limit=7", NULL, 200);
     next_url(url);
     rig_turn(&rig, 5);
-    for (int i = 0; i < (_i == 0 ? REMAINDERS_COUNT_MAX : 5); i++)
+    for (int i = 0; i < PAGED_LISTS_COUNT_MAX; i++)
         ck_assert_int_eq(ask_as(&rig, token, "", "GET", CONFIGS "?limit=1", NULL, &response), 200);
     write_role("PUT", 7, "y");
     again("GET", url, NULL, 200);
@@ -214,81 +206,77 @@ START_TEST(a_token_reveals_no_name_that_was_not_selected)
 }
 END_TEST
 
-START_TEST(a_remainder_keeps_secrets_encrypted)
+static void forget_changes(void)
+{
+    rig.now.boot_ms += 301000;
+    rig.now.wall_ms += 301000;
+    rig_turn(&rig, 1);
+}
+
+START_TEST(the_log_keeps_a_replaced_secret_encrypted)
 {
     char url[512];
     again("POST", SECRETS, "{\"metadata\":{\"name\":\"a\"}}", 201);
     again("POST", SECRETS, "{\"metadata\":{\"name\":\"b\"},\"data\":{\"k\":\"aHVudGVy\"}}", 201);
+    forget_changes();
     again("GET", SECRETS "?limit=1", NULL, 200);
-    const struct buf *data = &TAILQ_FIRST(&rig.api->remainders)->data;
-    ck_assert_ptr_null(memmem(data->data, data->size_bytes, "aHVudGVy", 8));
-    buf_auto_t shared = BUF_INIT;
-    rendered_write(TAILQ_FIRST(&rig.api->remainders)->items[0].shared, &shared);
-    ck_assert_ptr_null(strstr(buf_text(&shared), "aHVudGVy"));
     TEXT_FORMAT(url, SECRETS "?continue=%s", at(&response, "metadata.continue"));
+    again("PUT", SECRETS "/b", "{\"metadata\":{\"name\":\"b\"}}", 200);
+    const struct bytes kept =
+        change_log_after(rig.api->change_log, MODEL_KIND_SECRET, 0)->previous_text;
+    ck_assert(kept.size_bytes > 0 && memmem(kept.data, kept.size_bytes, "aHVudGVy", 8) == NULL);
     again("GET", url, NULL, 200);
     ck_assert_str_eq(field_text(item(0), "data.k"), "aHVudGVy");
 }
 END_TEST
 
-START_TEST(a_list_continues_after_a_truncated_remainder)
+START_TEST(a_token_expires_with_the_log)
 {
-    enum { VALUE_BYTES = 900000, COUNT = REMAINDER_BYTES_MAX / VALUE_BYTES + 5 };
-    char url[512] = CONFIGS "?limit=2", key[64];
-    struct buf body = BUF_INIT;
-    size_t count = 0;
-    for (int i = 0; i < COUNT; i++) {
-        buf_clear(&body);
-        buf_printf(&body,
-                   "{\"apiVersion\":\"v1\",\"data\":{\"a\":\"%*s\"},\"kind\":\"ConfigMap\","
-                   "\"metadata\":{\"name\":\"c%02d\",\"namespace\":\"default\"}}",
-                   VALUE_BYTES, "", i);
-        TEXT_FORMAT(key, "configmaps/default/c%02d", i);
-        rig_store(&rig, key, buf_text(&body));
-    }
-    rig_turn(&rig, 5);
-    do {
-        again("GET", url, NULL, 200);
-        ck_assert(TAILQ_FIRST(&rig.api->remainders)->is_truncated);
-        rig_turn(&rig, 5); /* With AddressSanitizer, a step evicts all that it can. */
-        ck_assert_ptr_null(TAILQ_FIRST(&rig.api->remainders)->items[0].shared->body_copy);
-        count += json_array_size(field_at(response.json, "items"));
-        TEXT_FORMAT(url, CONFIGS "?limit=2&continue=%s", at(&response, "metadata.continue"));
-    } while (at(&response, "metadata.continue")[0] != '\0');
-    again("GET", CONFIGS, NULL, 200);
-    ck_assert_uint_eq(count, json_array_size(field_at(response.json, "items")));
-    buf_fini(&body);
+    char url[512];
+    again("GET", ROLES "?limit=7", NULL, 200);
+    next_url(url);
+    change_log_skip(rig.api->change_log, rig.now, MODEL_KIND_ROLE);
+    again("GET", url, NULL, 410);
 }
 END_TEST
 
-START_TEST(a_long_remainder_is_compressed)
+static const char *const paged_urls[] = {PODS,
+                                         DEPLOYMENTS,
+                                         "/api/v1/configmaps",
+                                         "/api/v1/namespaces",
+                                         "/api/v1/endpoints",
+                                         "/api/v1/events",
+                                         "/apis/rbac.authorization.k8s.io/v1/clusterroles"};
+
+START_TEST(a_page_visits_only_its_objects_and_counts_the_others)
 {
-#define JOBS "/apis/batch/v1/namespaces/default/jobs"
-    enum { VALUE_BYTES = 200000, COUNT = 5 * REMAINDER_PLAIN_BYTES_MAX / VALUE_BYTES };
-    char url[512] = JOBS "?limit=7";
+    char url[512];
     json_auto_t *paged = json_array();
-    for (int i = 0; i < COUNT; i++) {
-        buf_auto_t body = BUF_INIT;
-        buf_printf(&body,
-                   "{\"metadata\":{\"name\":\"j%d\",\"annotations\":{\"a\":\"%*d\"}},"
-                   "\"spec\":{\"suspend\":true,\"template\":{\"spec\":{\"restartPolicy\":\"Never\","
-                   "\"containers\":[{\"name\":\"a\",\"image\":\"a\"}]}}}}",
-                   i, VALUE_BYTES, i);
-        again("POST", JOBS, buf_text(&body), 201);
-    }
-    rig_turn(&rig, 1000);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("a", 3), 201);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("b", 100), 201);
+    again("POST", "/api/v1/namespaces/default/services",
+          "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"selector\":{\"a\":\"b\"},\"ports\":[{"
+          "\"port\":80}]}}",
+          201);
+    rig_skip(&rig, 20000);
+    again("GET", paged_urls[_i], NULL, 200);
+    json_auto_t *all = json_incref(field_at(response.json, "items"));
+    TEXT_FORMAT(url, "%s?limit=1", paged_urls[_i]);
     do {
         again("GET", url, NULL, 200);
-        const struct remainder *rest = TAILQ_FIRST(&rig.api->remainders);
-        ck_assert_uint_lt(rest->shared_bytes + rest->data.size_bytes,
-                          REMAINDER_PLAIN_BYTES_MAX + 2 * VALUE_BYTES);
-        ck_assert(rest->compressor == NULL && rest->decompressor == NULL);
         json_array_extend(paged, field_at(response.json, "items"));
-        TEXT_FORMAT(url, JOBS "?limit=7&continue=%s", at(&response, "metadata.continue"));
+        ck_assert_uint_eq(json_array_size(paged) +
+                              (size_t)field_number(response.json, "metadata.remainingItemCount", 0),
+                          json_array_size(all));
+        /* All pods that are not listed count as one. */
+        ck_assert_uint_le(TAILQ_FIRST(&rig.api->paged_lists)->snapshot.seen.count,
+                          json_array_size(paged) + 1);
+        TEXT_FORMAT(url, "%s?limit=1&continue=%s", paged_urls[_i],
+                    at(&response, "metadata.continue"));
+        for (char *space = NULL; (space = strchr(url, ' ')) != NULL;)
+            *space = '+';
     } while (at(&response, "metadata.continue")[0] != '\0');
-    again("GET", JOBS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(paged), COUNT);
-    ck_assert(json_equal(paged, field_at(response.json, "items")));
+    ck_assert(json_equal(paged, all));
 }
 END_TEST
 
@@ -439,6 +427,52 @@ START_TEST(a_watch_continues_the_list_of_a_slow_node)
     ck_assert_ptr_nonnull(json_object_get(known, "r23"));
     const char *selector =
         strstr(slow_lists[_i].query, "Selector") != NULL ? slow_lists[_i].query : "";
+    TEXT_FORMAT(url, "%s&resourceVersion=%s", selector, at(&response, "metadata.resourceVersion"));
+    watcher_open(&rig, &watch, ROLES, url, "");
+    TEXT_FORMAT(url, ROLES "?%s", selector);
+    expect_events_to_fit(&watch, known, url);
+}
+END_TEST
+
+/* Between the pages, objects change, leave or enter the selector, go and return. Some pages are
+ * requested twice. */
+START_TEST(the_pages_equal_the_list_at_their_start)
+{
+    const char *selector = _i % 2 == 0 ? "" : "&labelSelector=tier%3Dx";
+    char url[512];
+    struct prng prng;
+    json_auto_t *paged = json_array();
+    prng_seed(&prng, (uint64_t)_i);
+    for (int i = 0; i < 20; i += 3)
+        write_role("PUT", i, "y");
+    if (_i % 4 < 2)
+        forget_changes();
+    TEXT_FORMAT(url, ROLES "?%s", _i % 8 < 4 ? selector : "");
+    again("GET", url, NULL, 200);
+    json_auto_t *all = json_array();
+    for (size_t i = 0; item(i) != NULL; i++)
+        if (selector[0] == '\0' || string_equal(field_text(item(i), "metadata.labels.tier"), "x"))
+            json_array_append(all, item(i));
+    TEXT_FORMAT(url, ROLES "?limit=2%s", selector);
+    for (bool has_more = true; has_more;) {
+        again("GET", url, NULL, 200);
+        if (json_array_size(paged) == 0 || prng_below(&prng, 3) > 0) {
+            json_array_extend(paged, field_at(response.json, "items"));
+            has_more = at(&response, "metadata.continue")[0] != '\0';
+            TEXT_FORMAT(url, ROLES "?limit=2%s&continue=%s", selector,
+                        at(&response, "metadata.continue"));
+        }
+        for (int i = 0; i < 4; i++) {
+            const uint64_t choice = prng_below(&prng, 3);
+            store_role((int)prng_below(&prng, 24), choice == 0 ? NULL : choice == 1 ? "x" : "y");
+            rig_turn(&rig, 1);
+        }
+    }
+    ck_assert(json_equal(paged, all));
+    struct rig_connection watch;
+    json_auto_t *known = json_object(), *list = json_copy(response.json);
+    json_object_set(list, "items", paged);
+    watcher_add_items(known, list);
     TEXT_FORMAT(url, "%s&resourceVersion=%s", selector, at(&response, "metadata.resourceVersion"));
     watcher_open(&rig, &watch, ROLES, url, "");
     TEXT_FORMAT(url, ROLES "?%s", selector);
@@ -628,14 +662,16 @@ int main(void)
     tcase_add_test(tcase, a_list_is_read_page_by_page);
     tcase_add_test(tcase, a_later_page_omits_the_changes_since_the_first);
     tcase_add_test(tcase, a_later_page_has_the_objects_as_they_were);
-    tcase_add_loop_test(tcase, old_remainders_are_dropped, 0, 2);
+    tcase_add_loop_test(tcase, old_paged_lists_are_dropped, 0, 2);
     tcase_add_test(tcase, a_token_gives_no_access_to_another_collection);
-    tcase_add_loop_test(tcase, a_tenant_drops_only_its_own_remainders, 0, 2);
+    tcase_add_test(tcase, a_tenant_drops_only_its_own_paged_lists);
     tcase_add_test(tcase, a_token_reveals_no_pod_of_another_namespace);
     tcase_add_test(tcase, a_token_reveals_no_name_that_was_not_selected);
-    tcase_add_test(tcase, a_remainder_keeps_secrets_encrypted);
-    tcase_add_test(tcase, a_list_continues_after_a_truncated_remainder);
-    tcase_add_test(tcase, a_long_remainder_is_compressed);
+    tcase_add_test(tcase, the_log_keeps_a_replaced_secret_encrypted);
+    tcase_add_test(tcase, a_token_expires_with_the_log);
+    tcase_add_loop_test(tcase, a_page_visits_only_its_objects_and_counts_the_others, 0,
+                        ARRAY_LENGTH(paged_urls));
+    tcase_add_loop_test(tcase, the_pages_equal_the_list_at_their_start, 0, 24);
     tcase_add_test(tcase, a_list_of_any_version_has_one_page);
     tcase_add_test(tcase, changes_during_a_list_appear_in_the_watch);
     tcase_add_loop_test(tcase, a_watch_continues_the_list_of_a_slow_node, 0,

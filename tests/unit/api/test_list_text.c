@@ -227,7 +227,7 @@ START_TEST(only_the_values_in_a_response_are_decrypted)
 }
 END_TEST
 
-START_TEST(a_later_page_outlives_its_secrets_but_not_their_key)
+START_TEST(a_later_page_outlives_its_secrets_and_their_key)
 {
     char url[512];
     create_secrets();
@@ -238,8 +238,8 @@ START_TEST(a_later_page_outlives_its_secrets_but_not_their_key)
     request("GET", url, NULL, NULL);
     ck_assert_ptr_nonnull(strstr(response.text, "Yg=="));
     lacks_key = true;
-    response_free(&response);
-    EXPECT(&rig, "GET", url, NULL, 410, &response);
+    request("GET", url, NULL, NULL);
+    ck_assert_ptr_nonnull(strstr(response.text, "Yg=="));
 }
 END_TEST
 
@@ -274,7 +274,7 @@ int main(void)
     tcase_add_test(tcase, the_cache_is_bounded_and_forgets);
     tcase_add_loop_test(tcase, only_the_values_in_a_response_are_decrypted, 0,
                         ARRAY_LENGTH(secret_reads));
-    tcase_add_test(tcase, a_later_page_outlives_its_secrets_but_not_their_key);
+    tcase_add_test(tcase, a_later_page_outlives_its_secrets_and_their_key);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

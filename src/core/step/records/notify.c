@@ -13,7 +13,7 @@
 #include "src/core/step/records/records.h"
 #include "store/pods.h"
 
-/* One message can delete thousands of large objects. Beyond this size of a step's effects, their
+/* One message can replace thousands of large objects. Beyond this size of a step's effects, their
  * last states are left out. It is more than the API can queue, so watches would expire anyway. */
 #define EFFECTS_WITH_STATES_BYTES_MAX ((size_t)32 << 20)
 
@@ -47,25 +47,20 @@ static void encode_last(const struct core *core, struct store_object last, struc
         object_encode(&last, payload);
 }
 
-static void notify_vanished(struct core *core, const struct store_change *change)
-{
-    buf_auto_t last = BUF_INIT;
-    if (change->before != NULL)
-        encode_last(core, *change->before, &last);
-    effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_VANISHED,
-                   bytes_of_string(change->key), (struct bytes){last.data, last.size_bytes});
-}
-
 /* An object that replaces one with another UID is a deletion and a creation to readers. */
 static void notify_object(struct core *core, const struct store_change *change)
 {
+    const struct bytes key = bytes_of_string(change->key);
     const bool is_same = change->object != NULL && change->before != NULL &&
                          memcmp(change->object->uid, change->before->uid, 16) == 0;
-    if (change->object == NULL || (change->before != NULL && !is_same))
-        notify_vanished(core, change);
-    if (change->object != NULL)
+    buf_auto_t last = BUF_INIT;
+    if (change->before != NULL)
+        encode_last(core, *change->before, &last);
+    if (change->object == NULL || change->before != NULL)
         effects_notify(core->effects, EFFECT_TABLE_OBJECT,
-                       is_same ? EFFECT_CHANGED : EFFECT_APPEARED, bytes_of_string(change->key),
+                       is_same ? EFFECT_CHANGED : EFFECT_VANISHED, key, bytes_of_buf(&last));
+    if (change->object != NULL && !is_same)
+        effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_APPEARED, key,
                        (struct bytes){.data = NULL});
 }
 

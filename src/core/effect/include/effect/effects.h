@@ -40,10 +40,11 @@ enum effect_kind {
      * `payload`. */
     EFFECT_REPLY,
     EFFECT_KEYS, /* Start using the encoded key_ring in `payload`, which is on disk. */
-    /* Report a `change` of `key` in `table`. For a deleted object, `payload` is its wire_object,
-     * without the body if it was quarantined, or empty if the step has too many of them. For an
-     * assignment, `key` is the pod UID and `payload` is the encoded assignment; an 8-byte `key`
-     * instead names a node whose status changed. For a member, `key` is the node ID. */
+    /* Report a `change` of `key` in `table`. For a deleted or changed object, `payload` is its last
+     * wire_object, without the body if it was quarantined, or empty if the step has too many of
+     * them. For an assignment, `key` is the pod UID and `payload` is the encoded assignment; an
+     * 8-byte `key` instead names a node whose status changed. For a member, `key` is the node ID.
+     */
     EFFECT_NOTIFY,
     EFFECT_TRACK, /* Report the finished PipelineRun `key` to its MLflow server. */
     /* Run admission on the creation of the object `key`, whose JSON is `body`, as the service
