@@ -40,7 +40,6 @@
 #include "src/agent/ingress_proxy/drain.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 #include "src/agent/jobs.h"
-#include "src/agent/json_pool.h"
 #include "src/agent/keys/keys.h"
 #include "src/agent/listeners/audit_log.h"
 #include "src/agent/listeners/connections.h"
@@ -476,9 +475,6 @@ int agent_run(const struct agent_options *options, struct error *error)
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
      * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
-#ifndef __SANITIZE_ADDRESS__ /* The pool would hide a use after free. */
-    json_pool_install();
-#endif
     ASSERT(uv_loop_init(&loop) == 0);
     init_all(agent);
     int result = node_name_choose(agent, error);

@@ -16,7 +16,6 @@
 #include "shoal/inbox.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/json_pool.h"
 #include "src/agent/keys/keys.h"
 #include "src/agent/state/persistence.h"
 #include "src/agent/state/problems.h"
@@ -250,7 +249,6 @@ static void trim_heap(struct agent *agent)
         return;
     agent->stepper->passed_bytes = 0;
     agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
-    (void)json_pool_drain();
     malloc_trim(0);
 }
 

@@ -8,8 +8,6 @@ test('agent/podspec', executable('test_agent_podspec', 'test_podspec.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, os_dep]), suite: 'unit', timeout: 60)
 test('agent/gauges', executable('test_agent_gauges', 'test_gauges.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
-test('agent/json_pool', executable('test_agent_json_pool', 'test_json_pool.c',
-  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ranking', executable('test_agent_ranking', 'test_ranking.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/build_deadlines', executable('test_agent_build_deadlines', 'test_build_deadlines.c',
