@@ -60,8 +60,6 @@ _api_of() { machine_exec "$1" curl -sSf --unix-socket /run/shoal/shoal.sock "htt
 _api_of_m6() { _api_of m6 "$@"; }
 _process_of_m6() { cat "/proc/$(machine_spawned_pid m6 agent)/$1"; }
 _agent_of_m6_is_small() { _process_of_m6 status | awk '/^RssAnon/ { small = $2 < 48000 } END { exit !small }'; }
-# LMDB's own mapping stays readable.
-_has_closed_its_objects() { [[ $(grep -c 'r--s.*state.mdb$' "/proc/$(machine_spawned_pid "$1" agent)/maps") == 1 ]]; }
 _damage_object() { # MACHINE NAME
     local offset
     for offset in $(machine_exec "$1" grep -abo "${2}0000" /var/lib/shoal/state.mdb | cut -d: -f1); do
@@ -88,7 +86,6 @@ case_large_objects_stay_on_disk_and_are_verified() {
     expect_soon 20 "the objects stay out of the heap" _agent_of_m6_is_small
     expect_equal "the Secret" last0000 "$(_api_of_m6 secrets/last | jq -r '.data.k[:8]')"
 
-    expect_soon 20 "no object counts as verified" _has_closed_its_objects m6
     expect_equal "the ConfigMap" c1680000 "$(_api_of_m6 configmaps/c168 | jq -r '.data.k[:8]')"
     _damage_object m6 c169
     expect_fail 52 _api_of_m6 configmaps/c169 -o /dev/null
@@ -115,10 +112,8 @@ case_damaged_large_objects_are_replaced_from_peers() {
     expect_soon 20 "the pod runs" _pod_of_m3
     before=$(_pod_of_m3)
     expect_soon 20 "all agree" digests_agree
-    expect_soon 20 "no object counts as verified" _has_closed_its_objects m3
     for name in c107 c108 c109; do _damage_object m3 "$name"; done
-    expect_fail 52 _api_of m3 configmaps/c109 -o /dev/null
-    expect_soon 10 "the agent has exited" eval '! machine_spawned m3 agent'
+    expect_soon 30 "the background pass stops the agent" eval '! machine_spawned m3 agent'
     machine_exec m1 shoal delete configmap c107
     machine_exec m1 shoal label configmap c108 a=b
     cluster_agent_start m3

@@ -137,8 +137,7 @@ static void record_stall(void)
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
     static const char what[] = "shoal: the agent crashed while processing ";
-    if (mapped_handle_fault(info))
-        return;
+    mapped_exit_if_unreadable(info);
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
     if (counts && gettid() == crashes.loop_tid)

@@ -36,7 +36,8 @@
  * share its commit. PostgreSQL calls this commit_delay. */
 #define COMMIT_DELAY_MS 2
 
-/* How long a large object counts as verified after it was read from the state file. */
+/* How long a large object stays in the resident set after it was read from the state file. One
+ * that nobody reads is verified in each such period. */
 #define MAPPED_OPEN_MS 5000
 
 static const enum disk_table disk_tables[] = {
@@ -150,6 +151,7 @@ int state_open(struct agent *agent, struct error *error)
 
 static void close_mapped(uv_timer_t *timer)
 {
+    mapped_verify_oldest();
     if (mapped_is_used())
         uv_timer_start(timer, close_mapped, mapped_close_some() ? 1 : MAPPED_OPEN_MS, 0);
 }
@@ -205,7 +207,7 @@ int state_restore(struct agent *agent, struct error *error)
     static const enum effect_table order[] = {EFFECT_TABLE_META,       EFFECT_TABLE_HISTORY,
                                               EFFECT_TABLE_OBJECT,     EFFECT_TABLE_MEMBER,
                                               EFFECT_TABLE_ASSIGNMENT, EFFECT_TABLE_REGISTER};
-    core_use_memory(agent->core, (struct store_memory){mapped_copy, mapped_release});
+    core_use_memory(agent->core, (struct store_memory){mapped_copy, mapped_release, mapped_verify});
     for (size_t i = 0; i < ARRAY_LENGTH(order); i++) {
         struct restoring restoring = {.agent = agent, .table = order[i], .error = error};
         if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)

@@ -15,6 +15,7 @@
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
 #include "shoal/backups.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/request/request.h"
@@ -58,6 +59,7 @@ json_t *present_body(struct api *api, const struct store_object *object)
 {
     struct error error = ERROR_INIT;
     const struct model_kind_info *kind = model_key_kind(object->key);
+    core_verify_body(api->host.core, object->body);
     json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (!json_is_object(json)) {
         json_decref(json);

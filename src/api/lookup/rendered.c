@@ -13,6 +13,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/api/changes/notes.h"
 
@@ -72,6 +73,8 @@ size_t rendered_own_bytes(const struct rendered *rendered)
 static void write_spliced(const struct rendered *rendered, size_t begin, size_t end,
                           struct buf *text)
 {
+    if (rendered->body_copy == NULL)
+        core_verify_body(rendered->core, rendered->body);
     buf_append(text, rendered->body.data + begin, rendered->brace_offset - begin);
     buf_append_bytes(text, rendered->state.text);
     buf_append(text, rendered->body.data + rendered->brace_offset, end - rendered->brace_offset);

@@ -22,7 +22,8 @@ struct rendered {
      * brace that closes its metadata. */
     struct bytes body;
     size_t metadata_offset, brace_offset;
-    void *body_copy; /* NULL while `body` is borrowed from the store. */
+    void *body_copy; /* NULL while `body` is borrowed from `core`. */
+    const struct core *core;
 };
 
 /* An object as a tree, as text, or as both; it owns a reference to each. Neither means none. */

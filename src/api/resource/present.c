@@ -17,6 +17,7 @@
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "model/validation/status.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/custom.h"
@@ -259,8 +260,10 @@ static json_t *selectable_part(const struct model_kind_info *kind, struct bytes 
 static void release_spliced(void *value)
 {
     struct rendered *text = value;
-    if (text->users_count > 1)
+    if (text->users_count > 1) {
+        core_verify_body(text->core, text->body);
         text->body.data = text->body_copy = mem_dup(text->body.data, text->body.size_bytes);
+    }
     rendered_release(text);
 }
 
@@ -272,6 +275,7 @@ static struct rendered *spliced_text(struct api *api, const struct store_object 
     struct rendered *text = (void *)(uintptr_t)memo_get(object->memo, &memo_key);
     if (text != NULL)
         return rendered_hold(text);
+    core_verify_body(api->host.core, object->body);
     const struct bytes metadata = usual_metadata(object->body, kind);
     if (metadata.size_bytes == 0)
         return NULL;
@@ -284,6 +288,7 @@ static struct rendered *spliced_text(struct api *api, const struct store_object 
     text =
         rendered_new(kind, object->key, tree, (struct bytes){members.data, members.size_bytes - 1});
     text->body = object->body;
+    text->core = api->host.core;
     text->metadata_offset = (size_t)(metadata.data - object->body.data);
     text->brace_offset = text->metadata_offset + metadata.size_bytes - 1;
     /* Evicting a small text would save little, and could cost a copy of the large body. */

@@ -205,6 +205,11 @@ void core_use_memory(struct core *core, struct store_memory memory)
     store_use_memory(core->store, memory);
 }
 
+void core_verify_body(const struct core *core, struct bytes body)
+{
+    store_verify_body(core->store, body);
+}
+
 int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,
                  struct error *error)
 {

@@ -27,6 +27,12 @@ void store_use_memory(struct store *store, struct store_memory memory)
     store->memory = memory;
 }
 
+void store_verify_body(const struct store *store, struct bytes body)
+{
+    if (store->memory.verify != NULL && body.size_bytes >= STORE_LARGE_BODY_BYTES)
+        store->memory.verify(body.data);
+}
+
 void object_version_free(struct store *store, struct version *version)
 {
     memo_clear(&version->memo);

@@ -2,7 +2,6 @@
  * changes. A copy has the same layout, so mremap(2) can exchange one for the other. */
 #include "disk/mapped.h"
 
-#include <errno.h>
 #include <sys/mman.h>
 #include <sys/queue.h>
 #include <unistd.h>
@@ -27,8 +26,8 @@ enum copy_state {
     COPY_UNSTORED, /* No key has this value. */
     COPY_PENDING,  /* It waits for its commit. */
     COPY_KEPT,     /* It could not be mapped. */
-    COPY_OPEN,     /* Mapped, verified and readable. */
-    COPY_CLOSED,   /* Mapped, but a read faults. */
+    COPY_OPEN,     /* Mapped, and in the resident set because it was verified. */
+    COPY_CLOSED,   /* Mapped, and left to the page cache. */
     COPY_STATES_COUNT,
 };
 
@@ -69,7 +68,7 @@ static struct {
     struct copy_keys by_key;
     TAILQ_HEAD(, copy) in[COPY_STATES_COUNT]; /* Oldest first. */
     size_t count, page_bytes;
-    struct sigaction previous_segv, previous_bus;
+    struct sigaction previous_bus;
 } copies;
 
 static struct bytes value_of(const struct copy *copy)
@@ -96,10 +95,10 @@ static void set_state(struct copy *copy, enum copy_state state)
     copy->state = state;
 }
 
-/* ---- Reading; async-signal-safe */
+/* ---- Reading */
 
 /* The reader cannot be told, and must not continue with other bytes. This is not a crash, which
- * would quarantine the object on all nodes. */
+ * would quarantine the object on all nodes. Async-signal-safe. */
 static _Noreturn void exit_unreadable(const struct copy *copy)
 {
     static const char what[] = "shoal: exiting, because state.mdb is unreadable or damaged at ";
@@ -110,32 +109,40 @@ static _Noreturn void exit_unreadable(const struct copy *copy)
     _exit(1);
 }
 
-static void open_copy(struct copy *copy)
+static void verify_copy(struct copy *copy)
 {
-    (void)madvise(copy->pages, copy->size_bytes, MADV_WILLNEED);
-    if (mprotect(copy->pages, copy->size_bytes, PROT_READ) < 0 || hash_of(copy) != copy->hash)
+    if (copy->state == COPY_CLOSED)
+        (void)madvise(copy->pages, copy->size_bytes, MADV_WILLNEED);
+    if (hash_of(copy) != copy->hash)
         exit_unreadable(copy);
     set_state(copy, COPY_OPEN);
 }
 
-bool mapped_handle_fault(const siginfo_t *info)
+void mapped_verify(const uint8_t *data)
 {
-    const int errnum = errno;
-    struct copy *copy = info->si_code > 0 ? copy_at(info->si_addr) : NULL;
-    if (copy != NULL && copy->state >= COPY_OPEN && info->si_signo == SIGBUS)
-        exit_unreadable(copy);
-    if (copy == NULL || copy->state != COPY_CLOSED || info->si_signo != SIGSEGV)
-        return false;
-    open_copy(copy);
-    errno = errnum;
-    return true;
+    struct copy *copy = copy_at(data);
+    if (copy != NULL && copy->state >= COPY_OPEN)
+        verify_copy(copy);
 }
 
-static void on_fault(int number, siginfo_t *info, void *context)
+void mapped_verify_oldest(void)
 {
-    if (mapped_handle_fault(info))
-        return;
-    sigaction(number, number == SIGBUS ? &copies.previous_bus : &copies.previous_segv, NULL);
+    if (!TAILQ_EMPTY(&copies.in[COPY_CLOSED]))
+        verify_copy(TAILQ_FIRST(&copies.in[COPY_CLOSED]));
+}
+
+void mapped_exit_if_unreadable(const siginfo_t *info)
+{
+    const bool is_io_error = info->si_signo == SIGBUS && info->si_code > 0;
+    const struct copy *copy = is_io_error ? copy_at(info->si_addr) : NULL;
+    if (copy != NULL && copy->state >= COPY_OPEN)
+        exit_unreadable(copy);
+}
+
+static void on_bus_error(int number, siginfo_t *info, void *context)
+{
+    mapped_exit_if_unreadable(info);
+    sigaction(number, &copies.previous_bus, NULL);
     if (info->si_code <= 0) /* A fault recurs by itself. */
         (void)raise(number);
 }
@@ -144,13 +151,13 @@ static void on_fault(int number, siginfo_t *info, void *context)
 
 void mapped_init(void)
 {
-    const struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO | SA_ONSTACK};
+    const struct sigaction action = {.sa_sigaction = on_bus_error,
+                                     .sa_flags = SA_SIGINFO | SA_ONSTACK};
     if (copies.page_bytes != 0)
         return;
     copies.page_bytes = (size_t)sysconf(_SC_PAGESIZE);
     for (size_t i = 0; i < COPY_STATES_COUNT; i++)
         TAILQ_INIT(&copies.in[i]);
-    ASSERT(sigaction(SIGSEGV, &action, &copies.previous_segv) == 0);
     ASSERT(sigaction(SIGBUS, &action, &copies.previous_bus) == 0);
 }
 
@@ -216,7 +223,7 @@ bool mapped_is_used(void)
 static void return_to_memory(struct copy *copy)
 {
     if (copy->state >= COPY_OPEN) {
-        open_copy(copy);
+        verify_copy(copy);
         replace_pages(copy, pages_with(value_of(copy)));
     }
     forget_key(copy);
@@ -304,7 +311,6 @@ bool mapped_close_some(void)
             return false;
         set_state(copy, COPY_CLOSED);
         (void)madvise(copy->pages, copy->size_bytes, MADV_DONTNEED);
-        (void)mprotect(copy->pages, copy->size_bytes, PROT_NONE);
         work_bytes += COPY_COST_BYTES + copy->size_bytes;
     }
     return true;

@@ -181,11 +181,26 @@ static void set_view(struct version *version, const struct wire_object *object)
     }
 }
 
+/* The `data` of a version that `is_hosted`. */
+struct hosted {
+    const uint8_t *record;
+    void (*verify)(const uint8_t *data);
+};
+
+static void verify_hosted(const struct version *version)
+{
+    struct hosted hosted;
+    memcpy(&hosted, version->data, sizeof(hosted));
+    hosted.verify(hosted.record);
+}
+
 /* The result points into `version`. Objects have no lists, so no arena space is needed. */
 static struct wire_object decode_whole(const struct version *version)
 {
     struct wire_object object;
     struct wire_arena arena;
+    if (version->is_hosted)
+        verify_hosted(version);
     wire_arena_init(&arena, 1);
     enum wire_verdict verdict = wire_object_decode(object_version_record(version), &arena, &object);
     ASSERT(verdict == WIRE_OK);
@@ -216,13 +231,15 @@ static struct version *new_whole(const struct wire_object *object, const struct 
 {
     buf_auto_t record = BUF_INIT;
     wire_object_encode(object, &record);
-    const uint8_t *hosted = host != NULL ? host->copy(bytes_of_buf(&record)) : NULL;
+    struct hosted hosted = {.record = NULL};
+    if (host != NULL)
+        hosted = (struct hosted){host->copy(bytes_of_buf(&record)), host->verify};
     const struct bytes address = {(const uint8_t *)&hosted, sizeof(hosted)};
     struct version *version =
-        version_with(hosted != NULL ? address : bytes_of_buf(&record), object);
+        version_with(hosted.record != NULL ? address : bytes_of_buf(&record), object);
     ASSERT(record.size_bytes == version->encoded_bytes);
     version->whole = true;
-    version->is_hosted = hosted != NULL;
+    version->is_hosted = hosted.record != NULL;
     const struct wire_object own = decode_whole(version);
     set_view(version, &own);
     return version;

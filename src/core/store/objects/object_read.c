@@ -17,6 +17,12 @@ static bool is_hidden(const struct store *store, const struct store_object *obje
     return hidden;
 }
 
+static const struct store_object *verified(const struct store *store, const struct version *version)
+{
+    store_verify_body(store, version->view.body);
+    return &version->view;
+}
+
 static bool visit_in_trail(const struct store *store, const struct store_object *object,
                            store_object_visit visit, void *context)
 {
@@ -29,7 +35,7 @@ static bool visit_in_trail(const struct store *store, const struct store_object 
 const struct store_object *store_raw_object(const struct store *store, const char *key)
 {
     const struct version *current = entry_current(store, key);
-    return current != NULL ? &current->view : NULL;
+    return current != NULL ? verified(store, current) : NULL;
 }
 
 const struct store_object *store_object(const struct store *store, const char *key)
@@ -48,7 +54,7 @@ const struct store_object *store_object_by_uid(const struct store *store,
     const struct version *head = entry_at(store, id)->head;
     bool found =
         memcmp(head->view.uid, uid, 16) == 0 && entry_current(store, head->view.key) == head;
-    return found && !is_hidden(store, &head->view) ? &head->view : NULL;
+    return found && !is_hidden(store, &head->view) ? verified(store, head) : NULL;
 }
 
 uint64_t store_revision(const struct store *store, const struct store_object *object)
@@ -141,7 +147,7 @@ void store_each_version(const struct store *store, const char *key, store_object
                 newest = &next[i];
         if (newest == NULL)
             return;
-        const struct store_object *object = &(*newest)->view;
+        const struct store_object *object = verified(store, *newest);
         if (object->body.size_bytes > 0 && !store_is_quarantined(store, &object->version) &&
             !visit_in_trail(store, object, visit, context))
             return;
@@ -175,7 +181,7 @@ size_t store_live_objects(const struct store *store, const char *key,
     uint32_t ids[UIDS_MAX];
     size_t count = entry_live(store, key, ids);
     for (size_t i = 0; i < count; i++) {
-        const struct store_object *object = &entry_at(store, ids[i])->head->view;
+        const struct store_object *object = verified(store, entry_at(store, ids[i])->head);
         ret_objects[i] = is_hidden(store, object) ? NULL : object;
     }
     return count;

@@ -203,7 +203,7 @@ static void without_thread_cache(char **argv)
 }
 
 static struct bytes hosted;
-static size_t requests_count, copies_count;
+static size_t requests_count, copies_count, verified_count;
 
 static const uint8_t *copy_for_store(struct bytes record)
 {
@@ -220,13 +220,32 @@ static void release_for_store(const uint8_t *copy)
     mem_free((void *)(uintptr_t)copy);
 }
 
+static void verify_for_store(const uint8_t *data)
+{
+    verified_count += (uintptr_t)data - (uintptr_t)hosted.data < hosted.size_bytes;
+}
+
+static void expect_verified_reads(const struct store *store, const char *key)
+{
+    buf_auto_t message = BUF_INIT;
+    verified_count = 0;
+    STORE_OBJECTS_FOREACH (object, store, "")
+        ck_assert_uint_eq(verified_count, 0);
+    const struct store_object *object = store_object(store, key);
+    ck_assert_uint_eq(verified_count, 1);
+    ck_assert(store_object_by_uid(store, object->uid) == object && verified_count == 2);
+    store_put_current(store, key, &message);
+    ck_assert_uint_eq(verified_count, 3);
+}
+
 START_TEST(a_large_store_keeps_large_records_in_the_memory_of_its_host)
 {
     static char body[STORE_HEAP_BYTES / 32 + 1];
     struct store *store = make_store(1);
     struct store_change change;
     char key[32];
-    store_use_memory(store, (struct store_memory){copy_for_store, release_for_store});
+    store_use_memory(store,
+                     (struct store_memory){copy_for_store, release_for_store, verify_for_store});
     for (uint8_t i = 1; i <= 36; i++) {
         TEXT_FORMAT(key, "secrets/a/%d", i);
         memset(body, 'A' + i, sizeof(body) - 1);
@@ -239,6 +258,7 @@ START_TEST(a_large_store_keeps_large_records_in_the_memory_of_its_host)
     ck_assert(bytes_equal(change.persists[0].payload, hosted));
     ck_assert_uint_lt((uintptr_t)change.object->body.data - (uintptr_t)hosted.data,
                       hosted.size_bytes);
+    expect_verified_reads(store, key);
     store_validate(store);
     store_free(store);
     ck_assert_uint_eq(copies_count, 0);

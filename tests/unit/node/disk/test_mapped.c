@@ -126,30 +126,40 @@ START_TEST(copies_survive_the_reuse_of_pages)
 }
 END_TEST
 
+static void read_first_byte(const uint8_t *copy)
+{
+    _exit(*(const volatile uint8_t *)copy);
+}
+
+static void verify_oldest(const uint8_t *copy)
+{
+    mapped_verify_oldest();
+}
+
 /* Check also exits with 1 when an assertion fails, so these tests look at a child. */
-static int status_after_access(const uint8_t *address, bool writes)
+static int status_after(void (*action)(const uint8_t *copy), const uint8_t *copy)
 {
     int status = 0;
-    (void)madvise((void *)((uintptr_t)address & ~(uintptr_t)(getpagesize() - 1)), VALUE_BYTES,
+    (void)madvise((void *)((uintptr_t)copy & ~(uintptr_t)(getpagesize() - 1)), VALUE_BYTES,
                   MADV_DOFORK);
     if (fork() == 0) {
-        volatile uint8_t *byte = (uint8_t *)(uintptr_t)address;
-        if (writes)
-            *byte = 0;
-        _exit(*byte);
+        action(copy);
+        _exit(0);
     }
     ck_assert_int_gt(wait(&status), 0);
     return status;
 }
 
-START_TEST(damaged_and_unreadable_bytes_are_never_returned)
+START_TEST(damaged_and_unreadable_copies_fail_verification)
 {
     const uint8_t *copy = begin();
     const int fd = open(fixture_path("state.mdb"), O_WRONLY | O_CLOEXEC);
     const off_t last = offset_of(copy) + VALUE_BYTES - 1;
-    ck_assert(holds(copy, 1) && !mapped_close_some() && status_after_access(copy, false) == 0);
-    ck_assert(_i == 0 ? pwrite(fd, "x", 1, last) == 1 : ftruncate(fd, offset_of(copy)) == 0);
-    ck_assert_int_eq(status_after_access(copy, false), W_EXITCODE(1, 0));
+    ck_assert(status_after(mapped_verify, copy) == 0 && status_after(verify_oldest, copy) == 0);
+    ck_assert(_i == 0 ? pwrite(fd, "x", 1, last) == 1 : ftruncate(fd, 0) == 0);
+    ck_assert_int_eq(status_after(mapped_verify, copy), W_EXITCODE(1, 0));
+    ck_assert_int_eq(status_after(verify_oldest, copy), W_EXITCODE(1, 0));
+    ck_assert_int_eq(status_after(read_first_byte, copy), W_EXITCODE(_i, 0));
 }
 END_TEST
 
@@ -179,10 +189,15 @@ START_TEST(a_damaged_value_can_be_overwritten)
 }
 END_TEST
 
+static void raise_bus_error(const uint8_t *copy)
+{
+    (void)raise(SIGBUS);
+}
+
 START_TEST(other_faults_still_crash)
 {
-    signal(SIGSEGV, SIG_DFL); /* Removes a sanitizer's handler. */
-    ck_assert_int_eq(WTERMSIG(status_after_access(begin(), true)), SIGSEGV);
+    signal(SIGBUS, SIG_DFL); /* Removes a sanitizer's handler. */
+    ck_assert_int_eq(WTERMSIG(status_after(raise_bus_error, begin())), SIGBUS);
 }
 END_TEST
 
@@ -192,7 +207,7 @@ int main(void)
     tcase_add_test(cases, a_copy_is_mapped_only_while_its_key_has_no_pending_change);
     tcase_add_test(cases, a_copy_stays_in_memory_if_the_file_has_other_bytes);
     tcase_add_test(cases, copies_survive_the_reuse_of_pages);
-    tcase_add_loop_test(cases, damaged_and_unreadable_bytes_are_never_returned, 0, 2);
+    tcase_add_loop_test(cases, damaged_and_unreadable_copies_fail_verification, 0, 2);
     tcase_add_test(cases, a_damaged_value_can_be_overwritten);
     tcase_add_test(cases, other_faults_still_crash);
     return fixture_run(cases, "node/disk/mapped");

@@ -15,9 +15,14 @@ struct store_memory {
      * equals the payload of the version's disk writes. */
     const uint8_t *(*copy)(struct bytes record);
     void (*release)(const uint8_t *copy);
+    /* Does not return if `data` points into a copy that the disk has changed. */
+    void (*verify)(const uint8_t *data);
 };
 
 /* Call it at most once. */
 void store_use_memory(struct store *store, struct store_memory memory);
+/* The store verifies a version that it encodes, replaces, or finds by its key or UID. A walk does
+ * not, because it may need only the keys. Call this before such a body leaves the agent. */
+void store_verify_body(const struct store *store, struct bytes body);
 
 #endif

@@ -1,9 +1,8 @@
 /* Immutable copies of large values, which stop using anonymous memory once the state file has the
  * same bytes (docs/adr/0289). A copy keeps its address and contents until it is released.
  *
- * A copy that is mapped from the file is verified when it is read, and again after each
- * `mapped_close_some`. If it is unreadable or damaged, the process exits with status 1. This relies
- * on SIGSEGV, so never pass a copy to a system call. All calls belong to one thread. */
+ * The disk can change a copy that is mapped from the file, so verify it before it is used. If it is
+ * unreadable or damaged, the process exits with status 1. All calls belong to one thread. */
 #ifndef SHOAL_DISK_MAPPED_H
 #define SHOAL_DISK_MAPPED_H
 
@@ -14,6 +13,10 @@
 /* Returns a copy of `value`, or NULL if it could not be mapped later or there are too many. */
 const uint8_t *mapped_copy(struct bytes value);
 void mapped_release(const uint8_t *data);
+/* Verifies the copy that contains `data`, if there is one. */
+void mapped_verify(const uint8_t *data);
+/* Verifies the closed copy that was verified least recently. */
+void mapped_verify_oldest(void);
 
 /* Reports the value that a key will have once `sequence` is committed; it is empty for a deletion.
  * Every later change of that key must be reported too, before its commit begins, because LMDB
@@ -22,13 +25,13 @@ void mapped_note_change(enum disk_table table, struct bytes key, struct bytes va
                         uint64_t sequence);
 
 /* Both work for a few milliseconds, and return true if there is more to do. The first maps the
- * copies that are committed. The second leaves those that were read to the page cache. */
+ * copies that are committed. The second leaves those that were verified to the page cache. */
 bool mapped_map_some(struct disk *disk, uint64_t committed_sequence);
 bool mapped_close_some(void);
 bool mapped_is_used(void);
 
-/* A handler of SIGSEGV or SIGBUS must call this first, and return if the result is true. */
-bool mapped_handle_fault(const siginfo_t *info);
+/* A handler of SIGBUS must call this first. */
+void mapped_exit_if_unreadable(const siginfo_t *info);
 /* Installs such a handler, which passes other faults on. Call it before anything else. */
 void mapped_init(void);
 
