@@ -20,5 +20,11 @@ bool core_awaits_verdicts(const struct core *core);
 
 /* While EFFECT_TABLE_META has this key, the node waits for a peer's state. */
 #define CORE_UNSYNCHRONIZED_KEY EFFECT_META_PREFIX "unsynchronized"
+/* A repair adds this key too if the disk may have lost objects (proto/state.md 11). */
+#define CORE_LOST_OBJECTS_KEY EFFECT_META_PREFIX "lost-objects"
+
+/* Returns true while the node waits for them. A missing object may then be one that restricts
+ * access, so rules and files that follow from objects must stay as they are. */
+bool core_awaits_lost_objects(const struct core *core);
 
 #endif

@@ -87,9 +87,7 @@ static const struct {
                        "their memory requests and limits. Otherwise add memory to {name}."},
     {"NamespaceIsolated", fix_policies},
     {"NotSynchronized",
-     "Follow the message, and check that {name} reaches its peers with `shoal net check`. "
-     "If all remaining nodes were repaired, stop one agent and run `shoal admin state repair "
-     "--accept-loss` there."},
+     "Follow the message, and check that {name} reaches its peers with `shoal net check`."},
     {"ObjectLimitTooLow", "Raise --max-objects on the node in the message, or delete objects."},
     {"ObjectsSetAside", fix_set_aside},
     {"OrphanedVolumes",
@@ -121,6 +119,7 @@ static const struct {
     {"EvacuationPaused", "Repair the nodes that `shoal get nodes` shows as NotReady."},
     {"StateOutdated",
      "Use another node until the disk of {name} has free space and accepts writes."},
+    {"VoteSuspended", "Start the voters that are down, or follow the message."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
     {"VolumeFileSystem", fix_faulty_disk},

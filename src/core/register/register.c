@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/register/register_internal.h"
 
@@ -110,6 +111,11 @@ void registers_set_abstaining(struct registers *registers, bool abstains)
     registers->abstains = abstains;
 }
 
+bool registers_has_lost_votes(const struct registers *registers)
+{
+    return registers->has_lost_votes;
+}
+
 /* Lets proposers tell a slow disk from a lost message (proto/registers.md 3.3). */
 static void report_pending(struct registers *registers)
 {
@@ -167,7 +173,7 @@ static bool requests_vote(const struct wire_message *message)
 
 static bool take(struct registers *registers, uint64_t from, const struct wire_message *message)
 {
-    if (registers->abstains && requests_vote(message))
+    if ((registers->abstains || registers->has_lost_votes) && requests_vote(message))
         return true;
     switch (message->type) {
     case WIRE_MESSAGE_REGISTER_PREPARE:
@@ -264,6 +270,11 @@ bool registers_restore(struct registers *registers, struct instant now, struct b
     wire_arena_reset(&registers->arena);
     if (key.size_bytes > 0 && key.data[0] == 'k')
         return records_restore(registers, payload);
+    if (bytes_equal_string(key, REGISTER_LOSS_KEY)) {
+        registers->has_lost_votes = true;
+        registers->is_loss_accepted = bytes_equal_string(payload, REGISTER_LOSS_ACCEPTED);
+        return true;
+    }
     return key.size_bytes == 1 && key.data[0] == 'r' &&
            wire_roster_decode(payload, &registers->arena, &roster) == WIRE_OK &&
            register_roster_of_wire(&roster, &registers->roster);
@@ -279,7 +290,8 @@ void registers_start(struct registers *registers, struct instant now, bool alone
     registers->driver.due_boot_ms = now.boot_ms + DRIVER_PERIOD_MS;
     registers->query_due_boot_ms = now.boot_ms + QUERY_FAST_MS;
     registers->roster_notified = true; /* A restored roster was already reported. */
-    if (alone && registers->roster.epoch == 0)
+    if (alone && registers->roster.epoch == 0 &&
+        (!registers->has_lost_votes || registers->is_loss_accepted))
         roster_bootstrap(registers);
     leave(registers);
 }

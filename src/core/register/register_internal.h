@@ -217,6 +217,8 @@ struct registers {
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
     bool has_faulty_disk, abstains;
+    bool has_lost_votes, is_loss_accepted;
+    uint64_t fresh_epoch; /* A joint epoch in which no lost vote was cast; 0 if none is known. */
     boot_ms_t pending_due_boot_ms; /* When `waiting` is next reported, unless it is empty. */
     uint64_t persisted_sequence;
 

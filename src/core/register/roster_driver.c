@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/state_table.h"
@@ -93,19 +94,31 @@ static void enter_roster(struct registers *registers, const struct register_rost
         registers->driver.due_boot_ms = registers->now.boot_ms + DRIVER_PERIOD_MS;
 }
 
+static void resume_voting(struct registers *registers)
+{
+    registers->has_lost_votes = false;
+    registers->roster_boot_ms = registers->now.boot_ms;
+    registers->roster_sequence = registers->output->persist(
+        registers->output->context, bytes_of_string(REGISTER_LOSS_KEY), (struct bytes){NULL, 0});
+}
+
 void roster_adopt(struct registers *registers, const struct register_roster *roster)
 {
+    const bool replaces_lost_votes = registers->has_lost_votes && registers->fresh_epoch != 0 &&
+                                     roster->copied >= registers->fresh_epoch;
     if (roster->origin != registers->roster.origin)
         /* The roster is from another cluster, whose epoch may be lower. */
         registers->counter_seen = 0;
     /* Erase stale records before persisting the roster, so that they cannot become valid after a
      * crash. */
-    if (has_stale_records(registers, roster)) {
+    if (has_stale_records(registers, roster) || replaces_lost_votes) {
         records_erase(registers, false);
         if (register_roster_has(roster, registers->config.node))
             records_set_floor(registers, roster->epoch << EPOCH_SHIFT);
     }
     enter_roster(registers, roster);
+    if (replaces_lost_votes)
+        resume_voting(registers);
 }
 
 void roster_bootstrap(struct registers *registers)
@@ -114,6 +127,7 @@ void roster_bootstrap(struct registers *registers)
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
     while (roster.origin == 0)
         roster.origin = prng_next(&registers->prng);
+    records_erase(registers, false); /* Only a disk that has lost its roster has any. */
     enter_roster(registers, &roster);
 }
 
@@ -137,6 +151,8 @@ void roster_reset(struct registers *registers)
     /* Raise the ballot floor, because the lost voters may have used higher ballots. */
     records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);
+    if (registers->has_lost_votes)
+        resume_voting(registers);
 }
 
 /* ---- Roster queries */
@@ -334,6 +350,8 @@ static void take_decision(struct registers *registers, const struct operation *o
         register_roster_of_wire(&wire, &roster) &&
         register_roster_supersedes(&roster, &registers->roster)) {
         struct register_roster before = registers->roster;
+        if (roster.next_count > 0 && attempt_finds_own(registers, operation, &value))
+            registers->fresh_epoch = roster.epoch;
         roster_adopt(registers, &roster);
         announce(registers, &before);
     }
@@ -444,6 +462,23 @@ static bool drive(struct registers *registers, const struct register_member *mem
     return changes;
 }
 
+/* Has the other voters copy the registers among themselves, which replaces this node's lost votes
+ * (4.8). If there are no others, only a reset helps. */
+static void replace_lost_votes(struct registers *registers)
+{
+    const struct register_roster *roster = &registers->roster;
+    if (roster->epoch == 0 || registers->driver.phase != DRIVER_IDLE)
+        return;
+    if (roster->voters_count == 1 && roster->voters[0] == registers->config.node) {
+        if (registers->is_loss_accepted && !registers->abstains)
+            roster_reset(registers);
+    } else if (roster->next_count == 0) {
+        propose_joint(registers, roster->voters, roster->voters_count);
+    } else if (roster->next_count == 1 && roster->next[0] == registers->config.node) {
+        propose_voters(registers, false); /* Nothing would be decided until the change times out. */
+    }
+}
+
 /* Returns true if the roster still needs to be created or changed. */
 static bool check_roster(struct registers *registers)
 {
@@ -453,7 +488,7 @@ static bool check_roster(struct registers *registers)
     if (registers->roster.epoch != 0)
         return drive(registers, members, members_count);
     if (registers->now.boot_ms >= registers->start_boot_ms + BOOTSTRAP_MS &&
-        is_first_of_many(registers, members, members_count))
+        !registers->has_lost_votes && is_first_of_many(registers, members, members_count))
         roster_bootstrap(registers);
     return true;
 }
@@ -473,11 +508,13 @@ void roster_timer(struct registers *registers)
     }
     if (now_ms < r->driver.due_boot_ms)
         return;
+    if (r->has_lost_votes)
+        replace_lost_votes(r);
     bool idle = r->roster.epoch != 0 && !register_roster_is_voter(&r->roster, r->config.node);
-    bool soon = !idle && check_roster(r);
+    bool soon = (!idle && check_roster(r)) || r->has_lost_votes;
     r->driver.idle = !soon;
-    r->driver.due_boot_ms = now_ms + (idle   ? DRIVER_IDLE_MS
-                                      : soon ? DRIVER_PERIOD_MS
+    r->driver.due_boot_ms = now_ms + (soon   ? DRIVER_PERIOD_MS
+                                      : idle ? DRIVER_IDLE_MS
                                              : DRIVER_CHECK_MS);
 }
 

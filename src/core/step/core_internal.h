@@ -119,6 +119,7 @@ struct core {
 
     bool resources_due; /* Clients have changed the extended resources of this node. */
     struct bootstrap bootstrap;
+    struct damage damage;
     struct transfer_pace transfer;
     bool lacks_state; /* As in this node's status (proto/state.md 6.10). */
     struct bans bans;

@@ -60,6 +60,7 @@ step_lib = static_library('step', combine ? units : files(
     'replication/broadcast.c',
     'replication/clock_choice.c',
     'replication/clock_samples.c',
+    'replication/damage.c',
     'replication/digests.c',
     'replication/endpoint_withdrawal.c',
     'replication/refetch.c',

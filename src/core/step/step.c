@@ -29,6 +29,7 @@
 #include "src/core/step/receive.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/trace.h"
 #include "src/core/step/writes/commits.h"
@@ -492,6 +493,7 @@ static void settle(struct core *core, const struct event *event)
     archive_settle(core);
     transfers_settle(core);
     strong_timer(core);
+    damage_settle(core);
     capacity_tick(core);
     if (core->assignments_complete_boot_ms <= core->now.boot_ms)
         records_announce_complete(core);

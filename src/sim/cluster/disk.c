@@ -4,8 +4,11 @@
 #include <sys/param.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
+#include "shoal/durability.h"
 #include "src/sim/checks/contents.h"
+#include "src/sim/cluster/damage.h"
 #include "src/sim/sim_internal.h"
 
 static int compare_records(const struct sim_record *a, const struct sim_record *b)
@@ -175,6 +178,28 @@ void node_lose_disk(struct sim *sim, struct sim_node *node)
     while ((record = RB_ROOT(&node->disk)) != NULL)
         drop_record(sim, node, record);
     check_free(node); /* Also drop what the invariant checks remember about the node. */
+}
+
+void node_damage_disk(struct sim *sim, struct sim_node *node, bool loses_votes)
+{
+    const struct bytes yes = bytes_of_string("1");
+    struct sim_record *record = NULL, *next = NULL;
+    const uint64_t key_bits = prng_next(&sim->fault_prng);
+    RB_FOREACH_SAFE (record, sim_records, &node->disk, next) {
+        /* A history key starts with the key of its object, which takes its history with it. */
+        const struct bytes key = intern_key(record->key);
+        const uint64_t hash = hash64(key.data, strnlen((const char *)key.data, key.size_bytes), 0);
+        const bool is_exposed = record->table == EFFECT_TABLE_OBJECT ||
+                                record->table == EFFECT_TABLE_HISTORY ||
+                                (record->table == EFFECT_TABLE_REGISTER && loses_votes);
+        if (is_exposed && (key_bits >> hash % 64 & 1) != 0)
+            drop_record(sim, node, record);
+    }
+    write_record(sim, node, EFFECT_TABLE_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY), yes);
+    write_record(sim, node, EFFECT_TABLE_META, bytes_of_string(CORE_LOST_OBJECTS_KEY), yes);
+    if (loses_votes)
+        write_record(sim, node, EFFECT_TABLE_REGISTER, bytes_of_string(REGISTER_LOSS_KEY), yes);
+    check_free(node);
 }
 
 bool sim_disk_has(struct sim *sim, struct sim_node *node, enum effect_table table, struct bytes key)

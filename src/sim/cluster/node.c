@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "shoal/durability.h"
 #include "shoal/inbox.h"
 #include "shoal/volume_moves.h"
 #include "src/sim/checks/contents.h"
@@ -220,7 +221,8 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     buf_fini(&batch);
     plan_wake(sim, node);
     finished_rollouts_sample(sim, node);
-    if (!core_has_synchronized(node->core) && core_is_voter(node->core))
+    if (!core_has_synchronized(node->core) && core_is_voter(node->core) &&
+        !core_awaits_lost_objects(node->core))
         sim_break(sim, "invariant 289: m%u votes before it has the state", node->index);
     /* Validate the core periodically. Doing so on every event would be too slow. */
     /* With `cron_runs`, workloads/cron_soak.c validates instead. */

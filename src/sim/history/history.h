@@ -61,7 +61,7 @@ struct history {
     struct history_write *writes;
     size_t writes_count, writes_capacity;
     uint64_t partition_ms; /* When the current partition began, or 0. */
-    bool is_partial;       /* Some traffic crosses it, so no side is the majority. */
+    bool is_partial;       /* No side is the majority, as when some traffic crosses it. */
     bool is_stopping;
 };
 

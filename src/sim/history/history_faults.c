@@ -9,6 +9,7 @@
 #include "shoal/majority.h"
 #include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
+#include "src/sim/cluster/damage.h"
 #include "src/sim/history/history.h"
 
 #define TICK_MS      2
@@ -177,6 +178,37 @@ static void take_over(struct history *history)
     await_all_nodes(history);
 }
 
+static void cut_off(struct history *history, const struct sim_node *node, bool leaves_majority)
+{
+    fault_heal(history->sim);
+    history->sim->side[node->index] = 1;
+    history->partition_ms = history->sim->now_ms;
+    history->is_partial = !leaves_majority;
+    sim_trace(history->sim, "m%u is cut off", node->index);
+    history_note_fault(history);
+}
+
+/* With three voters, the damaged one returns to the one that has missed the writes, while the only
+ * intact copy is cut off. No side then has a majority of intact voters. */
+static void damage_voter(struct history *history)
+{
+    struct sim *sim = history->sim;
+    struct sim_node *voter = first_voter(history);
+    const uint32_t count = sim->options.nodes;
+    if (count > 2)
+        cut_off(history, &sim->nodes[(voter->index + 1) % count], true);
+    run_clients(history, DETECTION_MS + CALM_MS_MIN);
+    node_kill_agent(sim, voter);
+    history_note_fault(history);
+    node_damage_disk(sim, voter, count > 2 && prng_below(&history->prng, 2) == 0);
+    if (count > 2)
+        cut_off(history, &sim->nodes[(voter->index + 2) % count], count > 4);
+    node_boot(sim, voter);
+    run_clients(history, 2 * FAULT_MS_MAX);
+    await_all_nodes(history);
+    expect_conditional_write(history, "after a voter's disk was damaged");
+}
+
 static void run_faults(struct history *history)
 {
     struct sim *sim = history->sim;
@@ -194,6 +226,8 @@ static void run_faults(struct history *history)
     run_clients(history, CALM_MS_MIN);
     history->joined_count = sim->options.nodes;
     await_all_nodes(history);
+    if (sim->options.nodes > 1)
+        damage_voter(history);
     reboot_voter(history);
     if (sim->options.nodes == 2) {
         reboot_voter(history);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/sim/registers/trial_internal.h"
@@ -133,11 +134,34 @@ static void change_voters(struct trial *trial)
     trial_trace(trial, "n%u %s", node->index, node->gone ? "should lose its vote" : "may vote");
 }
 
+static bool has_lost_votes(const struct trial_node *node)
+{
+    return node->registers == NULL || registers_has_lost_votes(node->registers);
+}
+
+/* Drops about half of a node's records, if the other voters can replace them. */
+static void damage_node(struct trial *trial, struct trial_node *node)
+{
+    for (uint32_t i = 0; i < trial->nodes_count; i++) {
+        if (has_lost_votes(&trial->nodes[i]))
+            return;
+        const struct register_roster *roster = registers_roster(trial->nodes[i].registers);
+        if (roster->voters_count < 3 || roster->next_count > 0)
+            return;
+    }
+    crash_node(trial, node);
+    trial_trace(trial, "the disk of n%u is damaged", node->index);
+    for (size_t i = 0; i < node->disk_count; i++)
+        if (prng_below(&trial->prng, 2) == 0)
+            node->disk[i].payload.size_bytes = 0;
+    voter_write(node, bytes_of_string(REGISTER_LOSS_KEY), bytes_of_string("1"));
+}
+
 static void fault(struct trial *trial)
 {
     struct trial_node *node = &trial->nodes[prng_below(&trial->prng, trial->nodes_count)];
     trial->result->faults++;
-    switch (prng_below(&trial->prng, 8)) {
+    switch (prng_below(&trial->prng, 9)) {
     case 0:
         partition(trial);
         break;
@@ -153,6 +177,9 @@ static void fault(struct trial *trial)
     case 4: /* Crash all nodes, so that unsynced writes are lost everywhere. */
         for (uint32_t i = 0; i < trial->nodes_count; i++)
             crash_node(trial, &trial->nodes[i]);
+        break;
+    case 5:
+        damage_node(trial, node);
         break;
     default:
         crash_node(trial, node);
@@ -260,8 +287,11 @@ static void finish(struct trial *trial)
     if (trial->result->broken)
         return;
     client_check(trial);
-    for (uint32_t i = 0; i < trial->nodes_count; i++)
+    for (uint32_t i = 0; i < trial->nodes_count; i++) {
         registers_validate(trial->nodes[i].registers);
+        if (has_lost_votes(&trial->nodes[i]))
+            trial_break(trial, "n%u does not vote again after its disk was damaged", i);
+    }
 }
 
 static void write_first_roster(struct trial *trial, uint32_t voters_count)

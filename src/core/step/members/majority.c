@@ -5,6 +5,7 @@
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
 
@@ -53,7 +54,8 @@ static bool are_most_voters_live(const struct core *core)
     uint32_t live = register_quorum_bit(&voters, core->node);
     for (size_t i = 0; i < voters.targets_count; i++)
         live |= (uint32_t)member_is_live(core->members, voters.targets[i]) << i;
-    return core->sole_voter.state != SOLE_VOTER_WAITING && register_quorum_is_met(&voters, live);
+    return core->sole_voter.state != SOLE_VOTER_WAITING && !damage_abstains(core) &&
+           register_quorum_is_met(&voters, live);
 }
 
 bool majority_is_lost(const struct core *core)

@@ -81,6 +81,13 @@ static bool was_just_voting(const struct core *core)
            now.wall_ms - then.wall_ms < ALONE_VALID_MS;
 }
 
+/* A damaged disk may have lost the records of the members. */
+static bool may_have_rivals(struct core *core)
+{
+    return count_rivals(core, &core->sole_voter.peer) > 0 ||
+           (core->damage.has_lost_objects && core->config.seeds_count > 0);
+}
+
 void sole_voter_start(struct core *core)
 {
     struct sole_voter *voter = &core->sole_voter;
@@ -89,7 +96,7 @@ void sole_voter_start(struct core *core)
             store_sole_voter(core, SOLE_VOTER_NONE);
     } else if (voter->state == SOLE_VOTER_WAITING ||
                (voter->state != SOLE_VOTER_CONFIRMED && !was_just_voting(core) &&
-                count_rivals(core, &voter->peer) > 0)) {
+                may_have_rivals(core))) {
         store_sole_voter(core, SOLE_VOTER_WAITING);
         query_rival(core);
     }

@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 
 /* Maximum queries per round about nodes or generations that have records in the store but are
@@ -56,7 +57,7 @@ void rounds_sync_with(struct core *core, uint64_t node)
     buf_auto_t digest = BUF_INIT;
     if (!swim_address(core, node, &address))
         return;
-    store_put_digest(core->store, !core->synced, &digest);
+    store_put_digest(core->store, !core->synced || damage_abstains(core), &digest);
     (void)query_for_unknown_nodes(core, &digest);
     if (core->newer_generation != 0)
         wire_put_member_query(&digest, &(struct wire_member_query){.node = core->newer_generation});
@@ -154,6 +155,12 @@ void rounds_due(struct core *core)
     core->rounds_behind -= core->rounds_behind > 0;
     core->sync_boot_ms = core->now.boot_ms + prng_between(&core->prng, period_ms - period_ms / 4,
                                                           period_ms + period_ms / 4);
+    const uint64_t voter = damage_next_peer(core);
+    if (voter != 0) {
+        rounds_sync_with(core, voter);
+        rounds_hurry(core);
+        return;
+    }
     /* If the last round's digest is still waiting for a packet to piggyback on, send it
      * separately. */
     bool quiet = core->synced && period_ms == SYNC_PERIOD_MS && !core->digest_waits &&
@@ -177,6 +184,7 @@ boot_ms_t rounds_deadline(const struct core *core)
 {
     bool rides = core->synced && core->transfer.source == 0 && !core->differs &&
                  core->rounds_behind == 0 && !core->digest_waits && !core->unknown_nodes_stale &&
-                 core->newer_generation == 0 && !gossip_in_storm(core->gossip, core->now);
+                 core->newer_generation == 0 && !damage_abstains(core) &&
+                 !gossip_in_storm(core->gossip, core->now);
     return rides ? BOOT_MS_NEVER : core->sync_boot_ms;
 }

@@ -41,6 +41,8 @@ void bootstrap_restore(struct core *core, enum effect_table table, struct bytes 
         core->bootstrap.pending = core->lacks_state = true;
         archive_restore_cursor(core, payload);
     }
+    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_LOST_OBJECTS_KEY))
+        core->damage.has_lost_objects = true;
 }
 
 void bootstrap_start(struct core *core)
@@ -52,17 +54,6 @@ void bootstrap_start(struct core *core)
     core->bootstrap.pending = core->lacks_state = true;
     /* This write reaches the disk no later than the first replicated record. */
     persist_pending(core);
-}
-
-static uint64_t equal_buckets(const struct core *core, const struct wire_digest *digest)
-{
-    uint64_t buckets[STORE_BUCKETS_COUNT], equal = 0;
-    if (store_digest(core->store, buckets) == digest->root)
-        return ALL_BUCKETS;
-    for (size_t i = 0; digest->buckets_count == STORE_BUCKETS_COUNT && i < STORE_BUCKETS_COUNT; i++)
-        if (buckets[i] == digest->buckets[i])
-            equal |= UINT64_C(1) << i;
-    return equal;
 }
 
 /* Compares a peer's digest during the first synchronization. Each bucket only has to match once,
@@ -79,12 +70,14 @@ void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_di
     if (core->transfer.source != 0 && !core->transfer.was_completed &&
         core->now.boot_ms >= core->transfer.changed_boot_ms + SYNC_PERIOD_MS)
         return;
-    bootstrap->equal_buckets |= equal_buckets(core, digest);
+    bootstrap->equal_buckets |= digests_equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
         bootstrap->pending = false;
         core->synced = true;
         persist_pending(core);
         problems_set(core, CORE_PROBLEM_UNSYNCHRONIZED, PROBLEM_ERROR, NULL);
+        if (core->damage.has_lost_objects)
+            effects_services(core->effects); /* The agent has held back its rules. */
     }
 }
 
@@ -101,8 +94,13 @@ const char *core_unsynchronized_message(const struct core *core)
     if (bootstrap->is_full)
         return UNSYNCHRONIZED("the state exceeds this node's limits; raise its --max-objects to "
                               "that of the other nodes, or delete objects");
-    if (bootstrap->replied_boot_ms == 0 ||
-        core->now.boot_ms >= bootstrap->replied_boot_ms + SOURCE_MS)
+    const bool is_unanswered = bootstrap->replied_boot_ms == 0 ||
+                               core->now.boot_ms >= bootstrap->replied_boot_ms + SOURCE_MS;
+    if (is_unanswered && core->damage.has_lost_objects)
+        return "this node's state file was damaged, and no node that has the lost records "
+               "responds. Its pods keep running. If there is no such node, stop its agent, run "
+               "`shoal admin state repair --accept-loss`, and start it again";
+    if (is_unanswered)
         return UNSYNCHRONIZED("no node that has the state responds; if this lasts, check that it "
                               "can reach a node that was in the cluster before");
     return UNSYNCHRONIZED("its peers respond, but the transfer has not finished; if this lasts, "

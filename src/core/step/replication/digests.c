@@ -72,6 +72,17 @@ uint64_t digests_stale_secrets(const struct core *core, uint64_t node)
     return is_at(core, place, node) ? core->digests[place].stale_secrets : 0;
 }
 
+uint64_t digests_equal_buckets(const struct core *core, const struct wire_digest *digest)
+{
+    uint64_t buckets[STORE_BUCKETS_COUNT], equal = 0;
+    if (store_digest(core->store, buckets) == digest->root)
+        return UINT64_MAX;
+    for (size_t i = 0; digest->buckets_count == STORE_BUCKETS_COUNT && i < STORE_BUCKETS_COUNT; i++)
+        if (buckets[i] == digest->buckets[i])
+            equal |= UINT64_C(1) << i;
+    return equal;
+}
+
 void digests_forget(struct core *core, uint64_t node)
 {
     size_t place = place_of(core, node);

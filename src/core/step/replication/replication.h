@@ -75,6 +75,8 @@ void digests_note(struct core *core, uint64_t node, bool equal);
 /* The last `stale_secrets` digest that a member sent, or 0. */
 void digests_note_stale_secrets(struct core *core, uint64_t node, uint64_t digest);
 uint64_t digests_stale_secrets(const struct core *core, uint64_t node);
+/* Returns a bit for each bucket of the digest that equals this node's. */
+uint64_t digests_equal_buckets(const struct core *core, const struct wire_digest *digest);
 void digests_forget(struct core *core, uint64_t node);
 /* Returns true if the peer may need its link for a transfer, and should get no redundant copy of a
  * stream message of this size (proto/state.md 6.10). */

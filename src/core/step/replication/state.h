@@ -2,6 +2,7 @@
 #ifndef SHOAL_STEP_REPLICATION_STATE_H
 #define SHOAL_STEP_REPLICATION_STATE_H
 
+#include "register/roster.h"
 #include "shoal/core.h"
 
 /* The maximum and the desired number of peer clocks to compare with the local clock. */
@@ -49,6 +50,13 @@ struct bootstrap {
     boot_ms_t replied_boot_ms; /* When a synchronized peer last replied; 0 if none has. */
     boot_ms_t drawn_boot_ms;   /* When a round last chose a random peer instead of `source`. */
     bool is_full;              /* A peer's record was rejected because of a limit. */
+};
+
+/* See replication/damage.c. */
+struct damage {
+    bool has_lost_objects, is_reported;
+    /* The buckets that have matched those of each voter, in the order of the roster of `epoch`. */
+    uint64_t epoch, equal_buckets[ROSTER_VOTERS_MAX];
 };
 
 /* See replication/transfers.c. */

@@ -6,6 +6,7 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 
 /* How long a page may take. A lost page costs only time, but one that is requested twice slows down
@@ -98,6 +99,7 @@ static void note_digest(struct core *core, uint64_t node, const struct address *
                         const struct wire_digest *digest)
 {
     bootstrap_take_reply(core, node, digest);
+    damage_take_reply(core, node, digest);
     core->differs = digest->root != store_digest(core->store, NULL);
     core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
     core->is_joining = core->is_joining && core->differs;

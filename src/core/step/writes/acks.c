@@ -13,6 +13,7 @@
 #include "shoal/coordinator.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"
@@ -430,7 +431,7 @@ static bool is_in_doubt(const struct core *core, uint64_t node, const char *key,
                         const struct wire_stored_query *query)
 {
     return query->must_prevail && !query->deleted &&
-           (!member_is_live(core->members, node) ||
+           (!member_is_live(core->members, node) || damage_abstains(core) ||
             store_may_have_lost(core->store, key, query->uid, query->version, query->precedence));
 }
 

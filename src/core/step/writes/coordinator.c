@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "src/core/step/records/records.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/writes/commits.h"
 
 /* ---- The preference list */
@@ -235,6 +236,8 @@ void coordinator_take(struct core *core, uint64_t sender, const struct wire_comm
     }
     /* A restart may have lost writes, so the origin has to fetch the key again. */
     if (commit->target != core->node || commit->target_generation != core->config.self.generation)
+        return;
+    if (damage_abstains(core))
         return;
     if (is_poll)
         take_poll(core, sender, commit);

@@ -21,13 +21,18 @@
 #include "register/roster.h"
 #include "wire/wire.h"
 
-#define REGISTERS_MAX_DEFAULT       16384
-#define REGISTER_KEY_BYTES_MAX      WIRE_REGISTER_RECORD_KEY_BYTES_MAX
-#define REGISTER_BODY_BYTES_MAX     WIRE_REGISTER_VALUE_BODY_BYTES_MAX
-#define REGISTER_HOLDER_BYTES_MAX   WIRE_LEASE_HOLDER_BYTES_MAX
-#define REGISTER_OPERATIONS_MAX     256
-#define REGISTER_LEASE_MS_MIN       1000
-#define REGISTER_LEASE_MS_MAX       600000
+#define REGISTERS_MAX_DEFAULT     16384
+#define REGISTER_KEY_BYTES_MAX    WIRE_REGISTER_RECORD_KEY_BYTES_MAX
+#define REGISTER_BODY_BYTES_MAX   WIRE_REGISTER_VALUE_BODY_BYTES_MAX
+#define REGISTER_HOLDER_BYTES_MAX WIRE_LEASE_HOLDER_BYTES_MAX
+#define REGISTER_OPERATIONS_MAX   256
+#define REGISTER_LEASE_MS_MIN     1000
+#define REGISTER_LEASE_MS_MAX     600000
+
+/* A repair writes this record if the disk may have lost others (proto/registers.md 4.8). Its value
+ * is REGISTER_LOSS_ACCEPTED once an administrator has allowed a reset. */
+#define REGISTER_LOSS_KEY           "l"
+#define REGISTER_LOSS_ACCEPTED      "accepted"
 #define REGISTER_TIMEOUT_MS_DEFAULT 5000
 /* An operation that waits only for the voters' disks outlasts its timeout, up to this limit. */
 #define REGISTER_SLOW_MS_MAX 30000
@@ -198,6 +203,8 @@ void registers_review_roster(struct registers *registers, struct instant now);
 void registers_set_disk_faulty(struct registers *registers, bool is_faulty);
 /* While this is set, the acceptor ignores all requests, even those of this node. */
 void registers_set_abstaining(struct registers *registers, bool abstains);
+/* Returns true while the acceptor abstains because its disk has lost votes. */
+bool registers_has_lost_votes(const struct registers *registers);
 
 const struct register_roster *registers_roster(const struct registers *registers);
 
