@@ -22,9 +22,13 @@ bool core_awaits_verdicts(const struct core *core);
 #define CORE_UNSYNCHRONIZED_KEY EFFECT_META_PREFIX "unsynchronized"
 /* A repair adds this key too if the disk may have lost objects (proto/state.md 11). */
 #define CORE_LOST_OBJECTS_KEY EFFECT_META_PREFIX "lost-objects"
+/* Its mark in EFFECT_TABLE_REGISTER if votes may be lost. The compiler checks that these equal the
+ * definitions in register/register.h. */
+#define REGISTER_LOSS_KEY      "l"
+#define REGISTER_LOSS_ACCEPTED "accepted"
 
-/* Returns true while the node waits for them. A missing object may then be one that restricts
- * access, so rules and files that follow from objects must stay as they are. */
+/* Returns true while the node waits for lost objects. A missing object may then be one that
+ * restricts access, so rules and files that follow from objects must stay as they are. */
 bool core_awaits_lost_objects(const struct core *core);
 
 #endif

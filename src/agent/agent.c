@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/uninstall.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -28,7 +29,6 @@
 #include "src/agent/cluster/labels.h"
 #include "src/agent/cluster/node_name.h"
 #include "src/agent/cluster/reachability.h"
-#include "src/agent/cluster/refetch.h"
 #include "src/agent/cluster/seeds.h"
 #include "src/agent/containers.h"
 #include "src/agent/dispatch.h"
@@ -296,14 +296,14 @@ static int open_all(struct agent *agent, struct error *error)
         node_address_choose(agent, &listen, error) < 0 || audit_log_open(agent, error) < 0)
         return -1;
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
-        create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
+        create_dir(agent->options->run_dir, 0755, error) < 0 ||
+        state_open(agent, agent_has_peers(agent->options->data_dir), error) < 0 ||
         service_range_check(agent, agent->service_range, error) < 0 ||
         labels_load(agent, error) < 0)
         return -1;
     filesystems_open(agent);
     seeds_load(agent);
     if ((!agent->closing && join_run(agent, error) < 0) ||
-        (!agent->closing && refetch_run(agent, error) < 0) ||
         (!agent->closing &&
          (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)) ||
         (!agent->closing && reachability_check(agent, &listen, error) < 0))

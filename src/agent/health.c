@@ -26,6 +26,7 @@
 #include "src/agent/pods/closed_ports.h"
 #include "src/agent/state/crashes.h"
 #include "src/agent/state/problems.h"
+#include "src/agent/state/repair.h"
 #include "transport/net.h"
 
 /* How long the usages are cached that take thousands of steps to measure. */
@@ -36,6 +37,7 @@
 #define INCOMPATIBLE_REPORTED_MS 300000
 
 struct health {
+    bool has_no_damage_report; /* Only a start writes one. */
     uv_timer_t timer;
     struct faults faults;
     struct limits costly; /* As last measured. */
@@ -153,6 +155,16 @@ static void check_incompatible_peer(struct agent *agent)
     agent_problem(agent, "IncompatiblePeer", PROBLEM_WARNING, buf_text(&message));
 }
 
+static void check_damage(struct agent *agent)
+{
+    buf_auto_t summary = BUF_INIT;
+    if (agent->health->has_no_damage_report)
+        return;
+    repair_read_summary(agent->options->data_dir, &summary);
+    agent_problem(agent, "StateDamaged", PROBLEM_WARNING, buf_text(&summary));
+    agent->health->has_no_damage_report = summary.size_bytes == 0;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -174,6 +186,7 @@ static void on_timer(uv_timer_t *timer)
     node_name_check(agent);
     audit_log_check(agent);
     check_stalls(agent);
+    check_damage(agent);
     check_incompatible_peer(agent);
     check_limits(agent);
     check_kernel_limits(agent);

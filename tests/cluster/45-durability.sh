@@ -97,21 +97,25 @@ case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
     truncate -s -4096 "$state"
     cluster_agent_spawn m3
     expect_soon 5 "the agent says that its file is damaged" eval 'grep -q "is damaged" "$(machine_log m3)"'
-    expect_match "what to do" 'shoal admin state repair' "$(tail -n 3 "$(machine_log m3)")"
-    expect_match "what to do next" 'start the agent with --join' "$(machine_exec m3 shoal admin state repair 2>&1)"
+    expect_match "what to do" 'start the agent with --join' "$(tail -n 3 "$(machine_log m3)")"
     mv -- "$state" "$state.torn"
     cluster_agent_start m3
     expect_soon 5 "it has everything again" eval '[[ $(namespaces_on m3) == *shared* ]]'
 }
 
 case_a_damaged_record_is_repaired_from_the_others() {
+    local id
     given_disposable_cluster
     apply_namespace m1 rotting --ack all
+    id=$(machine_exec m3 shoal get node m3 -o 'jsonpath={.metadata.uid}')
     machine_signal m3 agent KILL
     LC_ALL=C sed -i s/rotting/rotuing/g "$(machine_dir m3)/disk/var-lib-shoal/state.mdb"
-    expect_match "the report" 'namespaces//rotuing.*new identity' "$(machine_exec m3 shoal admin state repair | xargs)"
     cluster_agent_start m3
     expect_soon 20 "it has the record again" eval '[[ $(namespaces_on m3) == *rotting* ]]'
+    expect_equal "its identity" "$id" "$(machine_exec m3 shoal get node m3 -o 'jsonpath={.metadata.uid}')"
+    expect_soon_match 10 "the report" 'state.mdb was damaged.*namespaces//rotuing' eval 'machine_exec m1 shoal status | tr -s "\n " " "'
+    machine_exec m3 rm /var/lib/shoal/damage-report
+    expect_soon 20 "the warning ends" eval '! machine_exec m1 shoal status | grep "was damaged"'
 }
 
 case_a_founder_that_lost_its_state_does_not_found_the_cluster_again() {

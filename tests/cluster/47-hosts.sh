@@ -114,7 +114,7 @@ case_a_repaired_node_keeps_its_names_and_its_bans() {
 with open("/var/lib/shoal/state.mdb", "r+b") as file:
     file.seek(next(value for key, value in state_file.tables(file.read())["objects"] if key.startswith(b"bans."))[0])
     file.write(b"damage")'
-    expect_match "the repair" "bans.shoal.dev.*new identity" "$(machine_exec m2 shoal admin state repair)"
+    expect_match "the repair" "bans.shoal.dev" "$(machine_exec m2 shoal admin state repair)"
     machine_exec m2 shoal admin state repair --accept-loss
     machine_spawn m2 agent shoal agent
     expect_soon_match 30 "the ban, which no peer has sent" m3 machine_exec m2 shoal node ban

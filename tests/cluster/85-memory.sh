@@ -92,8 +92,10 @@ case_large_objects_stay_on_disk_and_are_verified() {
     expect_match "the log" 'damaged at configmaps/default/c169' "$(cat -- "$(machine_log m6 agent)")"
     expect_soon 10 "the agent has exited" eval '! machine_spawned m6 agent'
     machine_agent_start m6
-    expect_soon 10 "without peers, it names the repair" grep -q 'could not be replaced.*state repair' "$(machine_log m6 agent)"
-    expect_soon 10 "the agent has exited again" eval '! machine_spawned m6 agent'
+    cluster_await_agent m6
+    expect_soon_match 10 "the report" 'no other node has what it lost.*configmaps/default/c169' eval 'machine_exec m6 shoal status | tr -s "\n " " "'
+    expect_fail 22 _api_of_m6 configmaps/c169
+    expect_equal "the intact ConfigMap" c1680000 "$(_api_of_m6 configmaps/c168 | jq -r '.data.k[:8]')"
     reset_spare
 }
 
@@ -120,7 +122,7 @@ case_damaged_large_objects_are_replaced_from_peers() {
     expect_soon 20 "all agree again" digests_agree
     machine_signal m3 agent KILL
     cluster_agent_start m3
-    expect_equal "the repairs" 1 "$(grep -c 'replaced the damaged objects' "$(machine_log m3)")"
+    expect_equal "the repairs" 1 "$(machine_exec m3 grep -c '^state.mdb was damaged' /var/lib/shoal/damage-report)"
     expect_fail 22 _api_of m3 configmaps/c107
     expect_equal "the changed object" c108b "$(_api_of m3 configmaps/c108 | jq -r '.data.k[:4] + .metadata.labels.a')"
     expect_equal "the unchanged object" c109 "$(_api_of m3 configmaps/c109 | jq -r '.data.k[:4]')"

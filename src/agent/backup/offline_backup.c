@@ -15,21 +15,11 @@
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "seal/identity.h"
-#include "shoal/durability.h"
 #include "src/agent/backup/offline_backup.h"
 #include "src/agent/keys/key_ring_file.h"
+#include "src/agent/state/repair.h"
 #include "volume/manifest.h"
 #include "volume/volume.h"
-
-/* Returns an edit that removes the node-specific state and keeps the cluster state. */
-static struct disk_edit omit_identity(struct disk_batch *changes)
-{
-    disk_batch_delete(changes, DISK_META, bytes_of_string("node-seed"));
-    disk_batch_delete(changes, DISK_META, bytes_of_string("generation"));
-    return (struct disk_edit){.tables_emptied =
-                                  1U << DISK_ASSIGNMENTS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
-                              .changes = changes};
-}
 
 /* Adds the key ring to the backup's state. On a node, the ring is a separate file. */
 static int add_ring(const char *data_dir, struct disk_batch *changes, struct error *error)
@@ -52,7 +42,7 @@ int backup_copy(struct disk *disk, const char *data_dir, const char *file, bool 
     if (with_keys)
         result = add_ring(data_dir, changes, error);
     else
-        edit = omit_identity(changes);
+        edit = repair_omit_identity(changes);
     if (result == 0)
         result = disk_backup(disk, file, &edit, error);
     disk_batch_free(changes);
@@ -249,7 +239,7 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
         *new_identity = true;
     struct disk_batch *changes = disk_batch_new();
     if (*new_identity)
-        restore.edit = omit_identity(changes);
+        restore.edit = repair_omit_identity(changes);
     int result = volume_distrust_records(directory, error) < 0
                      ? -1
                      : disk_restore_backup(directory, &restore, error);
@@ -258,171 +248,9 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
                       : backup_each_object(file, directory, note_sealed, ret_undecryptable, error);
 }
 
-/* ---- Repairing a node's state (docs/adr/0268) */
-
-/* Tells a repaired node from one that has only received part of its first state. The value of
- * CORE_UNSYNCHRONIZED_KEY cannot do that, because the core keeps its progress there. */
-#define REPAIRED_KEY "repaired"
-#define LOSS_EFFECTS                                                                               \
-    "A lost policy, quota, webhook or namespace label no longer restricts anyone, a Job may "      \
-    "run again, and the volume of a lost PVC must be adopted"
-
-struct repair {
-    struct disk *disk;
-    struct disk_batch *changes;
-};
-
-static bool has_record(struct disk *disk, enum disk_table table, struct bytes key)
-{
-    buf_auto_t value = BUF_INIT;
-    return disk_get(disk, table, key, &value, &ERROR_INIT) == 0;
-}
-
-/* A UID that is not current has its newest version in the history, where it may have been lost. A
- * version that has dropped its body (proto/state.md 3.5) would then be an empty object. */
-static bool may_become_empty_object(struct bytes earlier_record, struct bytes current_record)
-{
-    struct wire_object earlier, current;
-    struct wire_arena arena;
-    wire_arena_init(&arena, 1); /* Objects have no lists. */
-    const bool result = wire_object_decode(earlier_record, &arena, &earlier) == WIRE_OK &&
-                        !earlier.deleted && earlier.body.size_bytes == 0 &&
-                        wire_object_decode(current_record, &arena, &current) == WIRE_OK &&
-                        memcmp(earlier.uid, current.uid, sizeof(current.uid)) != 0;
-    wire_arena_fini(&arena);
-    return result;
-}
-
-/* An earlier version or tombstone must not take the place of a lost object. */
-static bool drop_history_of_lost(void *context, struct bytes key, struct bytes value)
-{
-    const struct repair *repair = context;
-    const struct bytes object = {key.data, strnlen((const char *)key.data, key.size_bytes)};
-    buf_auto_t current = BUF_INIT;
-    if (disk_get(repair->disk, DISK_OBJECTS, object, &current, &ERROR_INIT) < 0 ||
-        may_become_empty_object(value, bytes_of_buf(&current)))
-        disk_batch_delete(repair->changes, DISK_HISTORY, key);
-    return true;
-}
-
-static bool restore_lost_ban(void *context, struct bytes key, struct bytes copy)
-{
-    const struct repair *repair = context;
-    if (bytes_have_prefix(key, CORE_BAN_PREFIX) && !has_record(repair->disk, DISK_OBJECTS, key))
-        disk_batch_put(repair->changes, DISK_OBJECTS, key, copy);
-    return true;
-}
-
-static int write_repaired(struct disk *disk, const char *directory, bool is_new, bool rejoins,
-                          struct error *error)
-{
-    struct repair repair = {disk, disk_batch_new()};
-    const uint32_t emptied = is_new ? omit_identity(repair.changes).tables_emptied : 0;
-    const struct bytes roster_key = bytes_of_string("r");
-    buf_auto_t roster = BUF_INIT;
-    if (rejoins) {
-        disk_batch_put(repair.changes, DISK_META, bytes_of_string(REPAIRED_KEY),
-                       bytes_of_string("1"));
-        disk_batch_put(repair.changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
-                       bytes_of_string("1"));
-    }
-    /* The roster holds no vote. Without it, the node would accept all writes, and could found a
-     * second one. */
-    if (rejoins && disk_get(disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
-        disk_batch_put(repair.changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
-    int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
-    if (result == 0)
-        result = disk_each(disk, DISK_META, restore_lost_ban, &repair, error);
-    if (result == 0)
-        result = disk_repair(disk, directory, emptied, repair.changes, error);
-    disk_batch_free(repair.changes);
-    return result;
-}
-
-static int repair_salvaged(struct disk *disk, const char *directory, bool accepts_loss,
-                           struct buf *report, struct error *error)
-{
-    buf_auto_t lines = BUF_INIT;
-    const uint32_t lost = disk_losses(disk, &lines);
-    const bool rejoins = lost != 0 && agent_has_peers(directory);
-    const bool may_lack_bans = (lost & 1U << DISK_OBJECTS) != 0 && (lost & 1U << DISK_META) != 0;
-    const bool is_new = rejoins || (lost & 1U << DISK_REGISTERS) != 0 ||
-                        !has_record(disk, DISK_META, bytes_of_string("node-seed")) ||
-                        !has_record(disk, DISK_META, bytes_of_string("generation"));
-    if (lost != 0)
-        buf_printf(report, "These records are lost, and their names may be damaged too:%s\n",
-                   buf_text(&lines));
-    if (may_lack_bans)
-        buf_append_text(report,
-                        "Both copies of a ban may be lost. A banned node that still has the "
-                        "cluster key could then control this one.\n");
-    if (may_lack_bans && rejoins && !accepts_loss)
-        return error_set(
-            error, ERROR_CONFLICT,
-            "nothing was changed. If no banned node can reach this one, add --accept-loss");
-    if (lost != 0 && !rejoins && !accepts_loss)
-        return error_set(
-            error, ERROR_CONFLICT,
-            "nothing was changed, because no other node has these records. " LOSS_EFFECTS
-            ". To continue without them, add --accept-loss");
-    if ((lost != 0 && volume_distrust_records(directory, error) < 0) ||
-        write_repaired(disk, directory, is_new, rejoins, error) < 0)
-        return -1;
-    buf_append_text(report, "Repaired the state, and kept the old file beside it.\n");
-    if (is_new)
-        buf_append_text(report, "This node gets a new identity, which restarts its pods. If its "
-                                "vote was needed, run `shoal lease reset --voters-are-lost`.\n");
-    buf_append_text(
-        report,
-        lost == 0 ? "No record was lost. Start the agent.\n"
-        : rejoins ? "Start the agent. It gets the lost objects from the other nodes.\n"
-                    "If they are all damaged or gone, run this command again with --accept-loss.\n"
-                  : "Start the agent and apply the lost objects again. With "
-                    "--safe-mode, no pod starts or stops in the meantime.\n");
-    return 0;
-}
-
-static bool awaits_lost_records(struct disk *disk)
-{
-    return has_record(disk, DISK_META, bytes_of_string(REPAIRED_KEY)) &&
-           has_record(disk, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
-}
-
-/* No peer will ever respond if they are all gone, or are waiting themselves. */
-static int stop_waiting(struct disk *disk, const char *directory, struct buf *report,
-                        struct error *error)
-{
-    struct disk_batch *changes = disk_batch_new();
-    disk_batch_delete(changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
-    disk_batch_delete(changes, DISK_META, bytes_of_string(REPAIRED_KEY));
-    const int result = disk_repair(disk, directory, 0, changes, error);
-    disk_batch_free(changes);
-    if (result == 0)
-        buf_append_text(report, "This node no longer waits for its lost records. " LOSS_EFFECTS
-                                ".\nStart the agent, and follow `shoal status`.\n");
-    return result;
-}
-
 int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_report,
                    struct error *error)
 {
-    char path[4096];
-    struct disk *disk = NULL;
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
-    TEXT_FORMAT(path, "%s/state.mdb", directory);
-    int result = disk_salvage(path, directory, &disk, error);
-    if (result < 0 && error->code == ERROR_CORRUPT)
-        return error_set(error, ERROR_CORRUPT,
-                         "%.500s has no readable record. If the cluster has other nodes, move only "
-                         "this file away and start the agent with --join. Otherwise run `shoal "
-                         "admin state restore`",
-                         path);
-    if (result == 0 && disk_needs_repair(disk))
-        result = repair_salvaged(disk, directory, accepts_loss, ret_report, error);
-    else if (result == 0 && accepts_loss && awaits_lost_records(disk))
-        result = stop_waiting(disk, directory, ret_report, error);
-    else if (result == 0)
-        buf_printf(ret_report, "%s is not damaged.\n", path);
-    disk_close(disk);
-    return result;
+    return repair_state(directory, agent_has_peers(directory), accepts_loss, ret_report, error);
 }

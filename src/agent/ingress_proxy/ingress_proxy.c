@@ -25,6 +25,7 @@
 #include "service/gateway.h"
 #include "service/ingress.h"
 #include "service/port_requests.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/ingress_proxy/dns_entries.h"
@@ -476,8 +477,10 @@ static void append_full_table(struct ingress_proxy *ingress_proxy, struct buf *f
 
 static bool is_synced(const struct ingress_proxy *ingress_proxy)
 {
-    return core_synced(ingress_proxy->agent->core) ||
-           agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS;
+    const struct core *core = ingress_proxy->agent->core;
+    return core_synced(core) ||
+           (!core_awaits_lost_objects(core) &&
+            agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS);
 }
 
 static bool is_handed_over(const struct agent *agent, uint16_t port)

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model/object/owner.h"
 #include "pool/pool.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/network_internal.h"
@@ -192,7 +193,7 @@ static void on_timer(uv_timer_t *timer)
     struct core *core = feed->agent->core;
     /* Keep the previous agent's rules until this agent knows about all pods. */
     uint64_t revision = 1 + services_policies_revision(core_services(core));
-    if (revision == feed->revision || !feed->agent->serves_api)
+    if (revision == feed->revision || !feed->agent->serves_api || core_awaits_lost_objects(core))
         return;
     arena_clear(&feed->arena);
     static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};

@@ -14,6 +14,7 @@
 #include "network/holding.h"
 #include "pool/pool.h"
 #include "service/service.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/floating.h"
@@ -277,7 +278,7 @@ static void on_timer(uv_timer_t *timer)
     feed->error = ERROR_INIT;
     /* Keep the frontends that the previous agent process installed until this one has
      * synchronized. */
-    feed->settle = feed->agent->serves_api;
+    feed->settle = feed->agent->serves_api && !core_awaits_lost_objects(core);
     feed->working = true;
     pool_submit(feed->agent->loop, POOL_NETWORK, work, on_worked, feed);
 }

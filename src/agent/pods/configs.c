@@ -16,6 +16,7 @@
 #include "model/pod/config_refs.h"
 #include "os/file.h"
 #include "runtime/runtime.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
@@ -73,7 +74,8 @@ static int read_object(struct agent *agent, const struct model_pod *spec, const 
     if (!model_config_object(spec, name, &key))
         return 0;
     const struct store_object *object = core_get(agent->core, model_key_format(&key, text));
-    if (object == NULL && !core_is_quarantined(agent->core, text))
+    if (object == NULL && !core_is_quarantined(agent->core, text) &&
+        !core_awaits_lost_objects(agent->core))
         return 0;
     *size_bytes += object != NULL ? object->body.size_bytes : 0;
     if (*size_bytes > OBJECTS_BYTES_MAX)

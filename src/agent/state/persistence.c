@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/mapped.h"
-#include "disk/salvage.h"
 #include "pool/pool.h"
 #include "seal/random.h"
 #include "shoal/durability.h"
@@ -19,6 +18,7 @@
 #include "src/agent/keys/keys.h"
 #include "src/agent/state/crash_quarantine.h"
 #include "src/agent/state/problems.h"
+#include "src/agent/state/repair.h"
 #include "src/agent/state/state_internal.h"
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
@@ -110,11 +110,25 @@ void state_init(struct agent *agent)
     mapped_init();
 }
 
-static int open_with_token(struct agent *agent, const struct seal_cluster *token,
-                           struct error *error)
+static int open_or_repair(struct agent *agent, bool has_peers, struct error *error)
 {
     const struct disk_config config = {.path = agent->options->data_dir};
-    if (disk_open_with_damage(&config, &agent->disk, error) < 0 ||
+    buf_auto_t report = BUF_INIT;
+    if (disk_open(&config, &agent->disk, error) == 0)
+        return 0;
+    if (error->code != ERROR_CORRUPT)
+        return -1;
+    *error = ERROR_INIT;
+    const int result = repair_state(config.path, has_peers, false, &report, error);
+    if (report.size_bytes > 0)
+        agent_warn("%.*s", (int)strcspn(buf_text(&report), "\n"), buf_text(&report));
+    return result < 0 ? -1 : disk_open(&config, &agent->disk, error);
+}
+
+static int open_with_token(struct agent *agent, const struct seal_cluster *token, bool has_peers,
+                           struct error *error)
+{
+    if (open_or_repair(agent, has_peers, error) < 0 ||
         unused_cluster_set_aside(agent, token, error) < 0)
         return -1;
     struct disk_batch *batch = disk_batch_new();
@@ -132,19 +146,19 @@ static int open_with_token(struct agent *agent, const struct seal_cluster *token
     return result;
 }
 
-int state_open(struct agent *agent, struct error *error)
+int state_open(struct agent *agent, bool has_peers, struct error *error)
 {
     const char *file = agent->options->token_file;
     struct seal_cluster token; /* It is read only once, because the file may be a pipe. */
     if (file != NULL && net_token_file_read(file, &token, error) == 0) {
-        const int result = open_with_token(agent, &token, error);
+        const int result = open_with_token(agent, &token, has_peers, error);
         seal_cluster_fini(&token);
         return result;
     }
     if (file != NULL && error->errnum != ENOENT)
         return -1;
     *error = ERROR_INIT;
-    return open_with_token(agent, NULL, error);
+    return open_with_token(agent, NULL, has_peers, error);
 }
 
 /* ---- Large objects */
@@ -320,8 +334,9 @@ static void commit_failed(struct agent *agent)
 {
     agent->state->disk_error = agent->state->commit_error;
     host_disk_failed(agent, &agent->state->disk_error);
-    /* The batch overflowed and lost changes, so only a restart can bring the disk up to date. */
-    if (agent->state->disk_error.code == ERROR_LIMIT) {
+    /* Only a restart repairs the file, or replaces the changes that a full batch has lost. */
+    if (agent->state->disk_error.code == ERROR_LIMIT ||
+        agent->state->disk_error.code == ERROR_CORRUPT) {
         agent->fatal = agent->state->disk_error;
         agent_stop(agent);
     }

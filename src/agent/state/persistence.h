@@ -14,8 +14,8 @@ struct state_origin {
 };
 
 void state_init(struct agent *agent);
-/* Opens the database, and loads or creates the node's identity, generation and keys. */
-int state_open(struct agent *agent, struct error *error);
+/* Opens or repairs the database, and loads or creates the node's identity, generation and keys. */
+int state_open(struct agent *agent, bool has_peers, struct error *error);
 /* Loads the stored tables into the core. */
 int state_restore(struct agent *agent, struct error *error);
 /* Writes any remaining changes. Call it after the event loop has stopped. */

@@ -205,13 +205,11 @@ static int run_state_repair(struct cli *cli, const struct cli_arguments *argumen
 const struct cli_command command_state_repair = {
     .name = "admin state repair",
     .synopsis = "",
-    .summary = "Recover the intact records of a damaged state file",
+    .summary = "Continue without the records that a damaged state file has lost",
     .description =
-        "The node's agent must be stopped. Lists the lost records, and keeps the damaged file.\n"
-        "A node with peers then gets a new identity, and receives the lost objects from them.\n"
-        "A single node that has lost records is repaired only with --accept-loss.",
-    .examples = "shoal admin state repair\n"
-                "shoal admin state repair --accept-loss",
+        "An agent repairs its state file when it starts, and gets lost objects from its peers.\n"
+        "Use this command only if the agent or `shoal status` names it. The agent must be stopped.",
+    .examples = "shoal admin state repair --accept-loss",
     .options = repair_options,
     .run = run_state_repair,
 };

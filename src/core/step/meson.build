@@ -63,7 +63,6 @@ step_lib = static_library('step', combine ? units : files(
     'replication/damage.c',
     'replication/digests.c',
     'replication/endpoint_withdrawal.c',
-    'replication/refetch.c',
     'replication/relay.c',
     'replication/transfers.c',
     'writes/acks.c',

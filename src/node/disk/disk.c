@@ -144,22 +144,17 @@ int prepare_directory(const char *directory, struct error *error)
     return 0;
 }
 
-static int open_state(struct disk *disk, const char *directory, bool allows_damage,
-                      struct error *error)
+static int open_state(struct disk *disk, const char *directory, struct error *error)
 {
-    struct state_scan scan = {.has_damaged_objects =
-                                  allows_damage ? &disk->has_damaged_objects : NULL};
     TEXT_FORMAT(disk->path, "%s/%s", directory, STATE_FILE);
     if (access(disk->path, F_OK) != 0) {
         if (errno != ENOENT)
             return error_set_errno(error, errno, "cannot access %s", disk->path);
         if (create_state(directory, disk->path, error) != 0)
             return -1;
-    } else if (state_scan(disk->path, &scan, error) != 0) {
+    } else if (state_verify(disk->path, error) != 0) {
         return -1;
     }
-    if (scan.fault != NULL)
-        return record_corrupt(disk->path, scan.fault, error);
     if (open_env(disk->path, disk->file_bytes_max, 0, &disk->env, error) != 0)
         return -1;
     if (open_tables(disk->env, disk->path, false, disk->tables, error) != 0)
@@ -170,8 +165,7 @@ static int open_state(struct disk *disk, const char *directory, bool allows_dama
     return 0;
 }
 
-static int open_disk(const struct disk_config *config, bool allows_damage, struct disk **ret_disk,
-                     struct error *error)
+int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error)
 {
     if (prepare_directory(config->path, error) != 0)
         return -1;
@@ -179,23 +173,12 @@ static int open_disk(const struct disk_config *config, bool allows_damage, struc
     disk->file_bytes_max =
         config->file_bytes_max ? config->file_bytes_max : DISK_FILE_BYTES_DEFAULT;
     disk->lock_fd = directory_lock(config->path, error);
-    if (disk->lock_fd < 0 || open_state(disk, config->path, allows_damage, error) != 0) {
+    if (disk->lock_fd < 0 || open_state(disk, config->path, error) != 0) {
         disk_close(disk);
         return -1;
     }
     *ret_disk = disk;
     return 0;
-}
-
-int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error)
-{
-    return open_disk(config, false, ret_disk, error);
-}
-
-int disk_open_with_damage(const struct disk_config *config, struct disk **ret_disk,
-                          struct error *error)
-{
-    return open_disk(config, true, ret_disk, error);
 }
 
 void disk_close(struct disk *disk)

@@ -19,8 +19,7 @@ struct disk {
     MDB_env *env;
     MDB_dbi tables[DISK_TABLES_COUNT];
     int lock_fd;
-    bool is_in_memory;        /* A copy of the intact records of `path`. */
-    bool has_damaged_objects; /* As of `disk_open_with_damage`. */
+    bool is_in_memory; /* A copy of the intact records of `path`. */
     uint64_t file_bytes_max;
     uint64_t reserve_bytes;    /* Bytes to keep preallocated beyond the used size; 0 until known. */
     uint64_t allocated_bytes;  /* Disk space is allocated up to this file offset. */
@@ -58,8 +57,6 @@ struct state_scan {
     /* Reports a loss, as `what` followed by a key that may itself be damaged. May be NULL. */
     void (*lose)(void *context, enum disk_table table, const char *what, struct bytes key);
     void *context;
-    /* If not NULL, a large object with a wrong checksum only sets this flag. */
-    bool *has_damaged_objects;
     const char *fault; /* Output: the first damage, which need not have lost a record. */
 };
 /* verify.c: both read the whole file. Only `state_verify` fails because of damage. */

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "disk/salvage.h"
 #include "src/node/disk/disk_internal.h"
 
 static int begin(struct disk *disk, MDB_txn **ret_txn, struct error *error)
@@ -61,25 +60,8 @@ static int visit(struct disk *disk, enum disk_table table, MDB_cursor *cursor,
     return status == MDB_NOTFOUND ? 0 : lmdb_error(disk->path, status, "reading", error);
 }
 
-static int visit_damaged(struct disk *disk, enum disk_table table, MDB_cursor *cursor,
-                         disk_each_callback each, void *context, struct error *error)
-{
-    MDB_val key, record;
-    struct bytes value;
-    int status = mdb_cursor_get(cursor, &key, &record, MDB_FIRST);
-    for (; status == 0; status = mdb_cursor_get(cursor, &key, &record, MDB_NEXT)) {
-        if (record.mv_size < RECORD_CHECKSUM_BYTES || record_read(table, key, record, &value))
-            continue;
-        value = (struct bytes){(const uint8_t *)record.mv_data + RECORD_CHECKSUM_BYTES,
-                               record.mv_size - RECORD_CHECKSUM_BYTES};
-        if (!each(context, (struct bytes){key.mv_data, key.mv_size}, value))
-            return record_corrupt(disk->path, "an object could not be replaced", error);
-    }
-    return status == MDB_NOTFOUND ? 0 : lmdb_error(disk->path, status, "reading", error);
-}
-
-static int each_record(struct disk *disk, enum disk_table table, bool wants_damaged,
-                       disk_each_callback each, void *context, struct error *error)
+int disk_each(struct disk *disk, enum disk_table table, disk_each_callback each, void *context,
+              struct error *error)
 {
     ASSERT(table < DISK_TABLES_COUNT);
     MDB_txn *txn = NULL;
@@ -87,26 +69,12 @@ static int each_record(struct disk *disk, enum disk_table table, bool wants_dama
     if (begin(disk, &txn, error) != 0)
         return -1;
     int status = mdb_cursor_open(txn, disk->tables[table], &cursor);
-    int result = status == 0 ? (wants_damaged ? visit_damaged : visit)(disk, table, cursor, each,
-                                                                       context, error)
+    int result = status == 0 ? visit(disk, table, cursor, each, context, error)
                              : lmdb_error(disk->path, status, "reading", error);
     if (cursor != NULL)
         mdb_cursor_close(cursor);
     mdb_txn_abort(txn);
     return result;
-}
-
-int disk_each(struct disk *disk, enum disk_table table, disk_each_callback each, void *context,
-              struct error *error)
-{
-    return each_record(disk, table, false, each, context, error);
-}
-
-int disk_each_damaged(struct disk *disk, disk_each_callback each, void *context,
-                      struct error *error)
-{
-    return disk->has_damaged_objects ? each_record(disk, DISK_OBJECTS, true, each, context, error)
-                                     : 0;
 }
 
 /* Returns the statistics of a table, or zeros if it cannot be read. */

@@ -70,8 +70,7 @@ int record_corrupt(const char *state_path, const char *what, struct error *error
 {
     return error_set(
         error, ERROR_CORRUPT,
-        "%s is damaged (%s). Nothing was changed. To recover a node's intact records, stop its "
-        "agent and run `shoal admin state repair`. Do not delete the data directory, which holds "
-        "the volumes",
+        "%s is damaged (%s). Nothing was changed. An agent recovers the intact records of its own "
+        "state file when it starts. Do not delete the data directory, which holds the volumes",
         state_path, what);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -29,6 +30,26 @@ uint32_t disk_losses(struct disk *disk, struct buf *ret_lines)
         buf_append_text(ret_lines, buf_text(&lines));
     }
     return tables;
+}
+
+static bool has_any_prefix(const char *text, const char *const *prefixes)
+{
+    while (*prefixes != NULL && !string_has_prefix(text, *prefixes))
+        prefixes++;
+    return *prefixes != NULL;
+}
+
+bool disk_lost_only(struct disk *disk, enum disk_table table, const char *const *prefixes)
+{
+    char key[32];
+    buf_auto_t lines = BUF_INIT;
+    (void)disk_get(disk, DISK_META, losses_key(table, key), &lines, &ERROR_INIT);
+    for (const char *at = buf_text(&lines); (at = strchr(at, '\n')) != NULL; at++) {
+        const char *name = strstr(at, ": ");
+        if (name == NULL || !has_any_prefix(name + strlen(": "), prefixes))
+            return false;
+    }
+    return lines.size_bytes <= LOSSES_BYTES_MAX;
 }
 
 bool disk_needs_repair(struct disk *disk)
@@ -115,9 +136,11 @@ int disk_salvage(const char *path, const char *directory, struct disk **ret_disk
 int disk_repair(struct disk *disk, const char *directory, uint32_t tables_emptied,
                 struct disk_batch *changes, struct error *error)
 {
-    char key[32];
+    char key[32], earlier[PATH_BYTES_MAX + 32];
     const struct disk_restore restore = {.force = true, .edit = {tables_emptied, changes}};
     for (int table = 0; table < DISK_TABLES_COUNT; table++)
         disk_batch_delete(changes, DISK_META, losses_key(table, key));
+    TEXT_FORMAT(earlier, "%s/" STATE_FILE ".before-repair", directory);
+    (void)unlink(earlier); /* A failing disk would otherwise fill up with copies. */
     return state_replace(directory, disk, &restore, "repair", error);
 }

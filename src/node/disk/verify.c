@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "disk/salvage.h"
 #include "os/file.h"
 #include "src/node/disk/disk_internal.h"
 #include "src/node/disk/pages.h"
@@ -176,12 +177,6 @@ static void walk_record(struct walk *walk, const struct lmdb_node *node, struct 
         check_order(walk, key, false);
         return;
     }
-    if (large != NULL && walk->table == DISK_OBJECTS && walk->scan->has_damaged_objects != NULL &&
-        size_bytes >= walk->page_bytes) {
-        *walk->scan->has_damaged_objects = true;
-        check_order(walk, key, false);
-        return;
-    }
     (void)fault(walk, "a record failed verification");
     lose(walk, walk->table, "", key);
 }
@@ -326,7 +321,7 @@ int state_scan(const char *state_path, struct state_scan *scan, struct error *er
     for (int table = 0; table < DISK_TABLES_COUNT; table++) {
         const bool is_found = (walk.found_tables >> table & 1) != 0;
         if (!is_found || !is_latest)
-            lose(&walk, table, is_found ? "possibly the latest changes" : "all records",
+            lose(&walk, table, is_found ? DISK_LOST_COMMIT : "all records",
                  (struct bytes){NULL, 0});
         if (is_found)
             walk_tree(&walk, table, &walk.trees[table]);

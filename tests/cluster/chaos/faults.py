@@ -104,13 +104,13 @@ def clock_jump(cluster, random):
 
 
 def _expect_refusal(node):
-    """Boots a node whose state file is damaged. Its agent must exit and name the remedy."""
+    """Boots a node whose state file has lost its identity. Its agent must exit and name the remedy."""
     node.power_on()
     has_started = node.start_agent()
     node.stop_agent()
     advice = node.agent_output()
     journal.detail(advice[-600:])
-    if has_started or 'damaged' not in advice or ' '.join(REPAIR) not in advice:
+    if has_started or 'damaged' not in advice or 'shoal admin state' not in advice:
         raise journal.Failure(f'the agent of {node} does not say how to repair its state file')
 
 
@@ -128,17 +128,24 @@ def damaged_record(cluster, random, wanted=None):
         file.write(bytes([data[offset] ^ 1 << random.randrange(8)]))
     mark([node], f'state record {key} in {table} damaged')
     cluster.lose_state(node)
-    _expect_refusal(node)
+    if key == b'node-seed':
+        _expect_refusal(node)
+    else:
+        node.power_on()
+        if not node.start_agent():
+            raise journal.Failure(f'{node} does not repair its state file: {node.agent_output()[-600:]}')
     yield
-    result = node.shoal(*REPAIR)
-    if not result.ok and is_alone and '--accept-loss' in result.output:
+    if is_alone or key == b'node-seed' or table == 'registers':  # No peer may have what it has lost.
+        node.stop_agent()
         result = node.shoal(*REPAIR, '--accept-loss')
+        if not result.ok or not node.start_agent():
+            raise journal.Failure(f'{node} does not start after its loss was accepted: {result.output}')
+    if is_alone:
         cluster.copies.forget_epochs()
         cluster.chores.append((('apply', '-f', MANIFEST), None))
-    if not result.ok or not node.start_agent():
-        raise journal.Failure(f'{node} does not start after the repair of its state file: {result.output}')
-    if is_alone and 'lease reset' in result.output:
+    if is_alone and key == b'node-seed':
         cluster.votes_lost = not cluster.reset_voters(node)
+    (node.data / 'damage-report').unlink(missing_ok=True)
     mark([node], None)
 
 

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/config_refs.h"
+#include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/pods/configs.h"
@@ -212,6 +213,12 @@ __typeof__(core_is_quarantined) __wrap_core_is_quarantined;
 bool __wrap_core_is_quarantined(const struct core *core, const char *key)
 {
     return is_quarantined;
+}
+
+__typeof__(core_awaits_lost_objects) __wrap_core_awaits_lost_objects;
+bool __wrap_core_awaits_lost_objects(const struct core *core)
+{
+    return false;
 }
 
 START_TEST(a_quarantine_keeps_the_files_of_an_optional_volume)

@@ -34,12 +34,14 @@ static void list_records(void)
     static const char *const meta[] = {"node-seed", "generation", "cluster-id", "core/deleted/1"};
     static const char *const others[] = {"bans.shoal.dev", "accesses.shoal.dev", "status",
                                          "custom:a"};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int i = 0; i < 4; i++) {
         add(DISK_META, meta[i], "");
         add(DISK_OBJECTS, others[i], "//b");
     }
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
-        add(DISK_OBJECTS, model_kind_info((enum model_kind)kind)->plural, "/shop/a");
+        add(DISK_OBJECTS, model_key_prefix(model_kind_info((enum model_kind)kind), NULL, prefix),
+            "shop/a");
     add(DISK_HISTORY, "status", "//b");
     for (int table = 0; table < DISK_TABLES_COUNT; table++)
         if (table != DISK_HISTORY)
@@ -95,17 +97,35 @@ static int repair(bool accepts_loss, const char *expected)
     return result;
 }
 
+static bool loses_identity(const struct record *hit, enum damage damage)
+{
+    return (hit->table == DISK_META && damage == IN_PAGE) || string_equal(hit->key, "node-seed");
+}
+
+/* Lists the kinds again, so that adding one takes a second thought. */
+static bool is_dispensable(const struct record *hit, enum damage damage)
+{
+    char kind[sizeof(hit->key) + 2];
+    TEXT_FORMAT(kind, " %.*s ", (int)strcspn(hit->key, "./"), hit->key);
+    return damage != IN_PAGE &&
+           strstr(" configmaps secrets services deployments daemonsets statefulsets roles "
+                  "horizontalpodautoscalers rolebindings clusterroles clusterrolebindings ",
+                  kind) != NULL;
+}
+
 static void check_repaired(const struct record *hit, enum damage damage, bool has_peers)
 {
-    const bool is_new = has_peers || hit->table == DISK_REGISTERS ||
-                        (hit->table == DISK_META && damage == IN_PAGE) ||
-                        string_equal(hit->key, "node-seed") || string_equal(hit->key, "generation");
+    const bool is_new = loses_identity(hit, damage);
+    const bool waits = has_peers ? hit->table != DISK_ASSIGNMENTS && hit->table != DISK_REGISTERS
+                                 : hit->table == DISK_OBJECTS && !is_dispensable(hit, damage);
     buf_auto_t value = BUF_INIT;
     struct disk *disk = fixture_open();
     ck_assert(has(disk, hit->table, hit->key, NULL));
     ck_assert(has(disk, DISK_META, "node-seed", NULL) == is_new);
-    ck_assert_uint_eq(disk_count(disk, DISK_REGISTERS), !is_new);
-    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL) == !has_peers);
+    ck_assert(has(disk, DISK_REGISTERS, "any", NULL) == (is_new || hit->table == DISK_REGISTERS));
+    ck_assert(has(disk, DISK_REGISTERS, REGISTER_LOSS_KEY, "1") == (hit->table == DISK_REGISTERS));
+    ck_assert_msg(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1") == waits, "%s", hit->key);
+    ck_assert(has(disk, DISK_META, CORE_LOST_OBJECTS_KEY, "1") == waits);
     for (const struct record *record = records; record < records + records_count; record++) {
         if (record->table != DISK_OBJECTS)
             continue;
@@ -128,10 +148,10 @@ START_TEST(no_record_is_skipped_silently)
     for (enum damage damage = 0; damage < DAMAGES_COUNT; damage++) {
         const char *named = damage == IN_VALUE ? hit->key : disk_table_name(hit->table);
         create_damaged(hit, damage);
-        if (!has_peers)
+        if (loses_identity(hit, damage))
             ck_assert(repair(false, named) < 0 && fixture_error.code == ERROR_CONFLICT);
         ck_assert_ptr_null(fixture_try_open(0));
-        ck_assert_int_eq(repair(!has_peers, named), 0);
+        ck_assert_int_eq(repair(loses_identity(hit, damage), named), 0);
         check_repaired(hit, damage, has_peers);
     }
 }
@@ -145,8 +165,8 @@ START_TEST(a_saved_copy_remembers_its_losses)
     ck_assert_int_eq(backup_offline(fixture_directory, saved, false, &fixture_error), 1);
     ck_assert_int_eq(rename(saved, fixture_path("state.mdb")), 0);
     ck_assert_ptr_null(fixture_try_open(0));
-    ck_assert_int_eq(repair(false, records[1].key), -1);
-    ck_assert_int_eq(repair(true, records[1].key), 0);
+    ck_assert_int_eq(repair(false, records[1].key), 0);
+    ck_assert_int_eq(repair(true, "no longer waits"), 0);
     ck_assert_int_eq(repair(true, "is not damaged"), 0);
     struct disk *disk = fixture_open();
     ck_assert(repair(true, "") < 0 && fixture_error.code == ERROR_EXISTS);
@@ -160,7 +180,7 @@ START_TEST(only_the_administrator_ends_the_wait_for_peers)
     add(DISK_REGISTERS, "r", "");
     create_damaged(&records[1], IN_VALUE);
     const char *roster = records[--records_count].value;
-    ck_assert_int_eq(repair(true, "again with --accept-loss"), 0);
+    ck_assert_int_eq(repair(true, "from its peers"), 0);
     ck_assert_int_eq(repair(false, "is not damaged"), 0);
     struct disk *disk = fixture_open();
     commit_one(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "a position in a peer's archive");
@@ -168,10 +188,26 @@ START_TEST(only_the_administrator_ends_the_wait_for_peers)
     ck_assert_int_eq(repair(true, "no longer waits"), 0);
     disk = fixture_open();
     ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL));
-    ck_assert(has(disk, DISK_REGISTERS, "r", roster) && disk_count(disk, DISK_REGISTERS) == 1);
+    ck_assert(has(disk, DISK_REGISTERS, "r", roster) &&
+              has(disk, DISK_META, CORE_LOST_OBJECTS_KEY, NULL));
     commit_one(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "\1"); /* As during a first join. */
     disk_close(disk);
     ck_assert_int_eq(repair(true, "is not damaged"), 0);
+}
+END_TEST
+
+START_TEST(a_single_node_waits_for_what_may_be_the_parameters_of_a_policy)
+{
+    struct disk *disk = fixture_open();
+    commit_one(disk, DISK_META, "lost/objects", "\n  objects: configmaps/shop/limits");
+    commit_one(
+        disk, DISK_OBJECTS, "validatingadmissionpolicybindings.admissionregistration.k8s.io//a",
+        _i == 0 ? "\"parameterNotFoundAction\":\"Deny\"" : "\"parameterNotFoundAction\":\"Allow\"");
+    disk_close(disk);
+    ck_assert_int_eq(repair(false, "no other node has"), 0);
+    disk = fixture_open();
+    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1") == (_i == 1));
+    disk_close(disk);
 }
 END_TEST
 
@@ -181,7 +217,7 @@ START_TEST(a_lost_ban_is_restored_from_its_copy)
     add(DISK_META, records[1].key, "");
     const struct record *copy = &records[records_count - 1];
     create_damaged(&records[1], (enum damage)_i);
-    ck_assert_int_eq(repair(false, "Repaired"), 0);
+    ck_assert_int_eq(repair(false, "was damaged"), 0);
     struct disk *disk = fixture_open();
     ck_assert(has(disk, DISK_OBJECTS, copy->key, copy->value));
     disk_close(disk);
@@ -189,8 +225,9 @@ START_TEST(a_lost_ban_is_restored_from_its_copy)
     memcpy(records[records_count - 1].value, records[1].value, sizeof(copy->value));
     create_damaged(&records[1], (enum damage)_i);
     records_count--;
-    ck_assert_int_eq(repair(false, "Both copies of a ban"), -1);
-    ck_assert_int_eq(repair(true, "Both copies of a ban"), 0);
+    ck_assert(repair(false, "") < 0 &&
+              strstr(fixture_error.message, "Both copies of a ban") != NULL);
+    ck_assert_int_eq(repair(true, "was damaged"), 0);
 }
 END_TEST
 
@@ -225,7 +262,7 @@ START_TEST(a_version_without_its_body_does_not_become_the_newest)
     ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
     disk_batch_free(batch);
     disk_close(disk);
-    ck_assert_int_eq(repair(true, "Repaired"), 0);
+    ck_assert_int_eq(repair(false, "was damaged"), 0);
     disk = fixture_open();
     for (size_t i = 1; i < ARRAY_LENGTH(versions); i++) {
         const struct bytes key = {(const uint8_t *)versions[i].key, 3};
@@ -249,7 +286,7 @@ START_TEST(a_raised_format_number_is_repaired)
             file.data[at + 12 + (size_t)_i]++;
     write_file("state.mdb", file.data, file.size_bytes);
     ck_assert(fixture_try_open(0) == NULL && strstr(fixture_error.message, "state repair") != NULL);
-    ck_assert_int_eq(repair(false, "No record was lost"), 0);
+    ck_assert_int_eq(repair(false, "no record was lost"), 0);
     disk = fixture_open();
     ck_assert(has(disk, DISK_OBJECTS, "a", "b"));
     disk_close(disk);
@@ -264,6 +301,8 @@ int main(void)
     tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
+    tcase_add_loop_test(cases, a_single_node_waits_for_what_may_be_the_parameters_of_a_policy, 0,
+                        2);
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_test(cases, a_version_without_its_body_does_not_become_the_newest);
     tcase_add_loop_test(cases, a_raised_format_number_is_repaired, 0, 4);

@@ -24,8 +24,9 @@ int backup_offline(const char *data_dir, const char *file, bool with_keys, struc
 int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
                     struct buf *ret_undecryptable, struct error *error);
 
-/* Replaces a damaged state with its intact records. Appends lines for the user to `ret_report`,
- * even on failure. Fails with ERROR_CONFLICT if a loss must be accepted first. */
+/* Repairs the state as a starting agent does, or continues without what it has lost. Appends lines
+ * for the user to `ret_report`, even on failure. Fails with ERROR_CONFLICT if a loss must be
+ * accepted first. */
 int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_report,
                    struct error *error);
 

@@ -65,7 +65,7 @@ static void must_be_corrupt(const char *what)
     ck_assert_msg(disk == NULL, "%s opened", what);
     ck_assert_msg(fixture_error.code == ERROR_CORRUPT, "%s: %s", what, fixture_error.message);
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "state.mdb is damaged ("));
-    ck_assert_ptr_nonnull(strstr(fixture_error.message, "shoal admin state repair"));
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "recovers the intact records"));
 }
 
 START_TEST(a_truncated_file)

@@ -5,7 +5,6 @@
 
 #include "base/prng.h"
 #include "disk/mapped.h"
-#include "disk/salvage.h"
 #include "tests/unit/node/disk/disk_fixture.h"
 
 #define VALUE_BYTES 100000
@@ -163,32 +162,6 @@ START_TEST(damaged_and_unreadable_copies_fail_verification)
 }
 END_TEST
 
-static bool overwrite(void *is_able, struct bytes key, struct bytes value)
-{
-    ck_assert(key.size_bytes == 1 && key.data[0] == 'a' && value.data[0] == 'x');
-    disk_batch_put(batch, DISK_OBJECTS, key, value_of(1));
-    return is_able != NULL;
-}
-
-START_TEST(a_damaged_value_can_be_overwritten)
-{
-    const off_t first = offset_of(begin());
-    const int fd = open(fixture_path("state.mdb"), O_WRONLY | O_CLOEXEC);
-    const struct disk_config config = {.path = fixture_directory};
-    change(DISK_OBJECTS, "b", 2);
-    commit();
-    disk_close(disk);
-    ck_assert(pwrite(fd, "x", 1, first) == 1 && fixture_try_open(0) == NULL);
-    ck_assert_int_eq(disk_open_with_damage(&config, &disk, &fixture_error), 0);
-    ck_assert_int_eq(disk_each(disk, DISK_OBJECTS, overwrite, disk, &fixture_error), -1);
-    ck_assert_int_eq(disk_each_damaged(disk, overwrite, NULL, &fixture_error), -1);
-    ck_assert_int_eq(disk_each_damaged(disk, overwrite, disk, &fixture_error), 0);
-    commit();
-    disk_close(disk);
-    disk = fixture_open();
-}
-END_TEST
-
 static void raise_bus_error(const uint8_t *copy)
 {
     (void)raise(SIGBUS);
@@ -208,7 +181,6 @@ int main(void)
     tcase_add_test(cases, a_copy_stays_in_memory_if_the_file_has_other_bytes);
     tcase_add_test(cases, copies_survive_the_reuse_of_pages);
     tcase_add_loop_test(cases, damaged_and_unreadable_copies_fail_verification, 0, 2);
-    tcase_add_test(cases, a_damaged_value_can_be_overwritten);
     tcase_add_test(cases, other_faults_still_crash);
     return fixture_run(cases, "node/disk/mapped");
 }

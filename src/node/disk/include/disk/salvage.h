@@ -5,14 +5,6 @@
 
 #include "disk/disk.h"
 
-/* Like `disk_open`, but accepts a file whose only damage is in large values of DISK_OBJECTS.
- * Reading those fails until they are overwritten. */
-int disk_open_with_damage(const struct disk_config *config, struct disk **ret_disk,
-                          struct error *error);
-/* Visits those values as they are. Fails with ERROR_CORRUPT if `each` returns false. */
-int disk_each_damaged(struct disk *disk, disk_each_callback each, void *context,
-                      struct error *error);
-
 /* Opens a file for reading or, if it is damaged, a copy of its intact records in memory. First
  * locks `directory`, unless that is NULL. Fails like `disk_open`, but with ERROR_CORRUPT only if
  * no record is intact. */
@@ -23,9 +15,14 @@ bool disk_needs_repair(struct disk *disk);
 
 /* Returns a bit for each table that has lost records, and describes them in indented lines. */
 uint32_t disk_losses(struct disk *disk, struct buf *ret_lines);
+/* Returns true if the table has lost nothing, or only records whose keys start with one of the
+ * `prefixes`. That list ends with NULL. */
+bool disk_lost_only(struct disk *disk, enum disk_table table, const char *const *prefixes);
+/* Such a prefix for the changes of one commit, which are missing if a header is damaged. */
+#define DISK_LOST_COMMIT "possibly the latest changes"
 
 /* Replaces the state file of the locked `directory`, without the list of losses. Keeps the old file
- * as "state.mdb.before-repair[.N]". */
+ * as "state.mdb.before-repair", in place of that of an earlier repair. */
 int disk_repair(struct disk *disk, const char *directory, uint32_t tables_emptied,
                 struct disk_batch *changes, struct error *error);
 
