@@ -76,6 +76,11 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
         (void)volume_records_exist(agent->options->data_dir, true);
         result = 0;
     }
+    if (result == 0) {
+        seal_identity_seed(&agent->identity, seed);
+        disk_batch_put(batch, DISK_COPIES, bytes_of_string("node-seed"),
+                       (struct bytes){seed, sizeof(seed)});
+    }
     agent->state->origin.volumes_unrecorded =
         !volume_records_exist(agent->options->data_dir, false);
     return result;
@@ -280,6 +285,8 @@ void state_persist(struct agent *agent, const struct effect *effect)
 void state_put_meta(struct agent *agent, const char *key, const char *value)
 {
     disk_batch_put(agent->state->filling, DISK_META, bytes_of_string(key), bytes_of_string(value));
+    disk_batch_put(agent->state->filling, DISK_COPIES, bytes_of_string(key),
+                   bytes_of_string(value));
     agent->state->filling_urgent = true;
 }
 

@@ -39,7 +39,7 @@ struct disk_edit repair_omit_identity(struct disk_batch *changes)
     disk_batch_delete(changes, DISK_META, bytes_of_string("node-seed"));
     disk_batch_delete(changes, DISK_META, bytes_of_string("generation"));
     return (struct disk_edit){.tables_emptied =
-                                  1U << DISK_ASSIGNMENTS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
+                                  1U << DISK_ASSIGNMENTS | 1U << DISK_COPIES | 1U << DISK_REGISTERS,
                               .changes = changes};
 }
 
@@ -133,6 +133,14 @@ static bool restore_lost_ban(void *context, struct bytes key, struct bytes copy)
     return true;
 }
 
+static bool restore_lost_meta(void *context, struct bytes key, struct bytes copy)
+{
+    const struct repair *repair = context;
+    if (!has_record(repair->disk, DISK_META, key))
+        disk_batch_put(repair->changes, DISK_META, key, copy);
+    return true;
+}
+
 /* ---- The repair */
 
 static bool has_meta(struct disk *disk, const char *key)
@@ -165,17 +173,18 @@ static bool can_run_without_lost_objects(struct disk *disk, uint32_t lost)
             !has_lenient_binding);
 }
 
-/* Only the loss of the node's own assignments or votes leaves its replica complete. */
+/* Only the loss of the node's own assignments, votes or copies leaves its replica complete. */
 static bool must_wait_for_peer(struct disk *disk, uint32_t lost, bool has_peers)
 {
     if (has_peers)
-        return (lost & ~(1U << DISK_ASSIGNMENTS | 1U << DISK_REGISTERS)) != 0;
+        return (lost & ~(1U << DISK_ASSIGNMENTS | 1U << DISK_REGISTERS | 1U << DISK_COPIES)) != 0;
     return !can_run_without_lost_objects(disk, lost) || has_meta(disk, CORE_LOST_OBJECTS_KEY);
 }
 
 static bool has_lost_identity(struct disk *disk, uint32_t lost)
 {
-    return (lost & 1U << DISK_META) != 0 && !has_meta(disk, "node-seed");
+    return (lost & 1U << DISK_META) != 0 && !has_meta(disk, "node-seed") &&
+           !has_record(disk, DISK_COPIES, bytes_of_string("node-seed"));
 }
 
 /* Without its latest commit, a node merely resembles one that stopped a moment earlier. */
@@ -226,6 +235,8 @@ static int write_repaired(struct disk *disk, const char *data_dir, uint32_t lost
     int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
     if (result == 0)
         result = disk_each(disk, DISK_META, restore_lost_ban, &repair, error);
+    if (result == 0)
+        result = disk_each(disk, DISK_COPIES, restore_lost_meta, &repair, error);
     if (result == 0 && (is_new || !can_run_without_lost_objects(disk, lost)))
         result = volume_distrust_records(data_dir, error);
     if (result == 0)

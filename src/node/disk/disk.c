@@ -21,7 +21,7 @@ const char *disk_table_name(enum disk_table table)
         [DISK_OBJECTS] = "objects",
         [DISK_ASSIGNMENTS] = "assignments",
         [DISK_MEMBERS] = "members",
-        [DISK_PODS] = "pods",
+        [DISK_COPIES] = "pods", /* The name is part of the format. */
         [DISK_HISTORY] = "history",
         [DISK_REGISTERS] = "registers",
     };

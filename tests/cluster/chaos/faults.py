@@ -128,14 +128,11 @@ def damaged_record(cluster, random, wanted=None):
         file.write(bytes([data[offset] ^ 1 << random.randrange(8)]))
     mark([node], f'state record {key} in {table} damaged')
     cluster.lose_state(node)
-    if key == b'node-seed':
-        _expect_refusal(node)
-    else:
-        node.power_on()
-        if not node.start_agent():
-            raise journal.Failure(f'{node} does not repair its state file: {node.agent_output()[-600:]}')
+    node.power_on()
+    if not node.start_agent():
+        raise journal.Failure(f'{node} does not repair its state file: {node.agent_output()[-600:]}')
     yield
-    if is_alone or key == b'node-seed' or table == 'registers':  # No peer may have what it has lost.
+    if is_alone or table == 'registers':  # No peer may have what it has lost.
         node.stop_agent()
         result = node.shoal(*REPAIR, '--accept-loss')
         if not result.ok or not node.start_agent():
@@ -143,8 +140,6 @@ def damaged_record(cluster, random, wanted=None):
     if is_alone:
         cluster.copies.forget_epochs()
         cluster.chores.append((('apply', '-f', MANIFEST), None))
-    if is_alone and key == b'node-seed':
-        cluster.votes_lost = not cluster.reset_voters(node)
     (node.data / 'damage-report').unlink(missing_ok=True)
     mark([node], None)
 

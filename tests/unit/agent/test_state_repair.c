@@ -45,7 +45,7 @@ static void list_records(void)
     add(DISK_HISTORY, "status", "//b");
     for (int table = 0; table < DISK_TABLES_COUNT; table++)
         if (table != DISK_HISTORY)
-            add((enum disk_table)table, "any", "");
+            add((enum disk_table)table, table == DISK_COPIES ? "copy" : "any", "");
 }
 
 static struct bytes history_key(const struct record *record)
@@ -116,7 +116,8 @@ static bool is_dispensable(const struct record *hit, enum damage damage)
 static void check_repaired(const struct record *hit, enum damage damage, bool has_peers)
 {
     const bool is_new = loses_identity(hit, damage);
-    const bool waits = has_peers ? hit->table != DISK_ASSIGNMENTS && hit->table != DISK_REGISTERS
+    const bool waits = has_peers ? hit->table != DISK_ASSIGNMENTS && hit->table != DISK_REGISTERS &&
+                                       hit->table != DISK_COPIES
                                  : hit->table == DISK_OBJECTS && !is_dispensable(hit, damage);
     buf_auto_t value = BUF_INIT;
     struct disk *disk = fixture_open();
@@ -207,6 +208,18 @@ START_TEST(a_single_node_waits_for_what_may_be_the_parameters_of_a_policy)
     ck_assert_int_eq(repair(false, "no other node has"), 0);
     disk = fixture_open();
     ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1") == (_i == 1));
+    disk_close(disk);
+}
+END_TEST
+
+START_TEST(a_lost_key_is_restored_from_its_copy)
+{
+    add(DISK_COPIES, "node-seed", "");
+    create_damaged(&records[0], (enum damage)_i);
+    ck_assert_int_eq(repair(false, "was damaged"), 0);
+    struct disk *disk = fixture_open();
+    ck_assert(has(disk, DISK_META, "node-seed", records[--records_count].value));
+    ck_assert_uint_eq(disk_count(disk, DISK_REGISTERS), 1);
     disk_close(disk);
 }
 END_TEST
@@ -303,6 +316,7 @@ int main(void)
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
     tcase_add_loop_test(cases, a_single_node_waits_for_what_may_be_the_parameters_of_a_policy, 0,
                         2);
+    tcase_add_loop_test(cases, a_lost_key_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_test(cases, a_version_without_its_body_does_not_become_the_newest);
     tcase_add_loop_test(cases, a_raised_format_number_is_repaired, 0, 4);

@@ -26,7 +26,7 @@ START_TEST(commits_survive_reopening)
         ck_assert(has(disk, DISK_META, "b", "another table"));
         ck_assert(has(disk, DISK_OBJECTS, "gone", NULL));
         ck_assert(has(disk, DISK_OBJECTS, "empty", ""));
-        ck_assert(has(disk, DISK_PODS, "a", NULL));
+        ck_assert(has(disk, DISK_COPIES, "a", NULL));
         ck_assert(has(disk, DISK_OBJECTS, "", NULL));
         ck_assert_uint_eq(disk_count(disk, DISK_OBJECTS), 3);
         disk_close(disk);
@@ -218,8 +218,8 @@ static void *write_pairs(void *context)
         struct error error = ERROR_INIT;
         struct disk_batch *batch = disk_batch_new();
         TEXT_FORMAT(value, "%d", i);
-        put_text(batch, DISK_PODS, "left", value);
-        put_text(batch, DISK_PODS, "right", value);
+        put_text(batch, DISK_COPIES, "left", value);
+        put_text(batch, DISK_COPIES, "right", value);
         int result = disk_commit(disk, batch, &error);
         disk_batch_free(batch);
         if (result != 0)
@@ -250,7 +250,7 @@ START_TEST(concurrent_reads_see_whole_batches)
     struct pair pair = {.count = 0};
     while (pair.values[0] < 100) {
         pair.count = 0;
-        ck_assert_int_eq(disk_each(disk, DISK_PODS, take_value, &pair, &fixture_error), 0);
+        ck_assert_int_eq(disk_each(disk, DISK_COPIES, take_value, &pair, &fixture_error), 0);
         ck_assert(pair.count == 0 || pair.count == 2);
         ck_assert_int_eq(pair.values[0], pair.values[1]);
     }
@@ -286,10 +286,10 @@ START_TEST(an_edited_backup_contains_no_removed_data)
     commit_one(disk, DISK_META, "large", secret);
     commit_one(disk, DISK_META, "small", "ssssssssssssssss");
     commit_one(disk, DISK_META, "other", "kept");
-    commit_one(disk, DISK_PODS, "pod", "ssssssssssssssss");
+    commit_one(disk, DISK_COPIES, "pod", "ssssssssssssssss");
     disk_batch_delete(changes, DISK_META, text_bytes("large"));
     disk_batch_delete(changes, DISK_META, text_bytes("small"));
-    const struct disk_edit edit = {.tables_emptied = 1U << DISK_PODS, .changes = changes};
+    const struct disk_edit edit = {.tables_emptied = 1U << DISK_COPIES, .changes = changes};
     TEXT_COPY(file, fixture_path("edited"));
     ck_assert_msg(disk_backup(disk, file, &edit, &fixture_error) == 0, "%s", fixture_error.message);
     disk_close(disk);

@@ -30,7 +30,7 @@ enum disk_table {
     DISK_OBJECTS,     /* Replicated objects. */
     DISK_ASSIGNMENTS, /* This node's assignments and status. */
     DISK_MEMBERS,     /* Known peers, including dead ones. */
-    DISK_PODS,        /* Desired and runtime state of local pods. */
+    DISK_COPIES,      /* Second copies of records in DISK_META that no peer has. */
     DISK_HISTORY,     /* Earlier versions of objects. */
     DISK_REGISTERS,   /* The roster, and this node's promises and accepted values as a voter. */
     DISK_TABLES_COUNT,
