@@ -215,24 +215,27 @@ bool __wrap_core_is_quarantined(const struct core *core, const char *key)
     return is_quarantined;
 }
 
+static bool awaits_lost_objects;
+
 __typeof__(core_awaits_lost_objects) __wrap_core_awaits_lost_objects;
 bool __wrap_core_awaits_lost_objects(const struct core *core)
 {
-    return false;
+    return awaits_lost_objects;
 }
 
-START_TEST(a_quarantine_keeps_the_files_of_an_optional_volume)
+START_TEST(a_quarantine_or_damage_keeps_the_files_of_an_optional_volume)
 {
     struct agent_pod *pod = add_pod("n/p");
     struct podspec *podspec = new_podspec(pod, "v");
     const struct podspec_place place = {.uid = pod->uid, .key = pod->key};
     ck_assert_int_eq(write_secret(pod, "v", 3, 'a'), ERROR_NONE);
     is_quarantined = _i == 1;
+    awaits_lost_objects = _i == 2;
     configs_note_inputs(pod, &podspec->spec);
     ck_assert_int_eq(configs_read(&agent, podspec, &place, &ERROR_INIT), 0);
     podspec->facts.configs = podspec->configs;
     ck_assert_int_eq(configs_write(&agent, pod, &podspec, &ERROR_INIT), 0);
-    ck_assert((system("test -f " POD_DIRECTORY "/last/key") == 0) == is_quarantined);
+    ck_assert((system("test -f " POD_DIRECTORY "/last/key") == 0) == (_i > 0));
     podspec_free(podspec);
 }
 END_TEST
@@ -272,7 +275,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_is_updated_for_what_it_reads);
     tcase_add_test(tcase, changes_do_not_postpone_the_renewal_of_tokens);
     tcase_add_test(tcase, a_failed_volume_does_not_hold_back_the_next);
-    tcase_add_loop_test(tcase, a_quarantine_keeps_the_files_of_an_optional_volume, 0, 2);
+    tcase_add_loop_test(tcase, a_quarantine_or_damage_keeps_the_files_of_an_optional_volume, 0, 3);
     tcase_add_loop_test(tcase, unreadable_files_are_retried_after_any_change, 0, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
