@@ -15,6 +15,9 @@ bool core_is_behind(const struct core *core);
 /* Fails with ERROR_UNAVAILABLE and the remedy while this node rejects the writes that need a
  * majority. Coordinated writes check this by themselves. */
 int core_require_majority(const struct core *core, struct error *error);
+/* Returns true if only a reset of the voters gives this node a majority without the nodes that are
+ * down. Sets the empty `names` to those that must be off for that, separated by spaces. */
+bool core_needs_takeover(const struct core *core, struct buf *names);
 
 #define CORE_VOTERS_MAX 14 /* The old and the new ones, during a change. */
 

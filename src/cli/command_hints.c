@@ -24,6 +24,7 @@ static const struct {
     {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` show details"},
     {"join", "`shoal node add USER@HOST` adds a node to the cluster"},
     {"kill", "`shoal delete pod NAME` terminates a pod"},
+    {"lease reset", "`shoal node remove NAME...` takes over from voters that are gone"},
     {"lease show", "`shoal get lease NAME -o yaml` shows a lease"},
     {"load", "`shoal image load FILE` loads an image archive"},
     {"ls", "`shoal get KIND` lists objects"},

@@ -125,8 +125,7 @@
         COMMAND(state_restore) \
         COMMAND(gossip_status) \
         COMMAND(gossip_trace) \
-        COMMAND(lease_list) \
-        COMMAND(lease_reset)
+        COMMAND(lease_list)
 
 /* The commands of `shoal --help`: those of the README in its order, then those for a first look at
  * a problem. It must fit on one screen. */

@@ -10,15 +10,14 @@
 #include "src/cli/client/client.h"
 #include "src/cli/output/output.h"
 
-static int ask_user(struct cli *cli, struct error *error)
+int confirm_ask(struct cli *cli, const char *question, const char *flag, struct error *error)
 {
     char line[64] = "";
     if (!cli->io.in_terminal)
         return error_set(error, ERROR_DENIED,
-                         "not confirmed, because there is no terminal to ask on; add --yes to "
-                         "continue anyway");
+                         "not confirmed, because there is no terminal to ask on; add %s", flag);
     (void)fflush(cli->io.out);
-    fputs("Continue? [y/N] ", cli->io.err);
+    fprintf(cli->io.err, "%s [y/N] ", question);
     (void)fflush(cli->io.err);
     if (fgets(line, sizeof(line), cli->io.in) == NULL)
         fputc('\n', cli->io.err);
@@ -26,6 +25,11 @@ static int ask_user(struct cli *cli, struct error *error)
     if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
         return 0;
     return error_set(error, ERROR_DENIED, "not confirmed");
+}
+
+static int ask_user(struct cli *cli, struct error *error)
+{
+    return confirm_ask(cli, "Continue?", "--yes to continue anyway", error);
 }
 
 int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct error *error)

@@ -58,7 +58,7 @@ case_a_dedicated_file_system_limits_grows_reboots_and_fails_over() {
     expect_soon 60 "the pod after a reboot" _books_is m1 "btrfs start start"
     machine_exec m1 shoal drain --yes m2
     machine_power_off m2
-    expect_soon 60 "the failover" machine_exec m1 shoal volume failover books --node-is-off --yes
+    expect_soon 60 "the failover" machine_exec m1 shoal node remove m2 --node-is-off
     expect_soon 60 "the pod on the replica" _books_is m1 "btrfs start start start"
     discard_cluster
 }

@@ -35,10 +35,14 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
         "$(machine_exec m2 shoal get pvc diary -o json | jq '.status.shoal.replication.replicas[0].complete')"
     machine_power_off m1
     machine_exec m2 shoal uncordon m2
-    expect_soon 60 "the advice" status_says m2 "shoal volume failover"
-    expect_match "the refusal" "two writers.*--off-for-good=m1" "$(machine_exec m2 shoal lease reset --voters-are-lost 2>&1)"
-    machine_exec m2 shoal lease reset --voters-are-lost --off-for-good=m1
-    machine_exec m2 shoal volume failover diary --node-is-off --yes
+    expect_soon 60 "the advice" status_says m2 "shoal node remove m1\` promotes"
+    expect_fail 1 machine_exec m2 shoal volume failover diary --yes
+    expect_match "the failover's advice" "shoal node remove m1" "$output"
+    expect_fail 1 machine_exec m2 shoal delete node m1
+    expect_match "the deletion's advice" "shoal node remove m1" "$output"
+    expect_fail 1 machine_exec m2 shoal node remove m1 --yes </dev/null
+    expect_match "the summary" "takes over the vote.*replica on m2.*two writers.*--node-is-off" "$output"
+    machine_exec m2 shoal node remove m1 --node-is-off
     expect_soon 60 "the pod has its data" diary_says 2 m2
     expect_soon_match 20 "the Event" "FailedOver .*replica on m2" machine_exec m2 shoal get events
     expect_soon 20 "the note" status_says m2 "may be lost, for up to"

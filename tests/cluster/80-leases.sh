@@ -53,7 +53,7 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
 }
 
 case_the_only_voter_waits_for_its_peer_after_a_boot() {
-    local command='shoal lease reset --voters-are-lost --off-for-good=m2'
+    local command='shoal node remove m2'
     discard_cluster
     machines_make 2
     cluster_start 2
@@ -71,7 +71,7 @@ case_the_only_voter_waits_for_its_peer_after_a_boot() {
     expect_soon_match 30 "the advice of status" "$command" machine_exec m1 shoal status
     expect_fail 1 machine_exec m1 shoal create configmap alone
     expect_match "the advice of a write" "$command" "$output"
-    machine_exec m1 sh -c "$command"
+    machine_exec m1 sh -c "$command --node-is-off"
     machine_exec m1 shoal create configmap alone
     discard_cluster
 }

@@ -95,8 +95,8 @@ case_hints_lead_out_of_a_node_failure() {
     node=$(pods m2 '.items[0].spec.nodeName')
     machine_power_off "$node"
     _expect_hint "node $node: dead" "\`shoal node remove $node\`"
-    expect_soon 90 "the hint for the volume" _has_hint 'the data of claim' '`shoal volume failover data -n default --node-is-off`'
-    machine_exec m2 shoal volume failover data -n default --node-is-off --yes
+    expect_soon 90 "the hint for the volume" _has_hint "the data of claim.*shoal node remove $node" 'power it off and remove it'
+    machine_exec m2 shoal node remove "$node" --node-is-off
     expect_soon 60 "the pod runs again" eval '[[ $(pods_ready m2 "$node") == 1 ]]'
     _run_hints
     await 60 machine_exec m2 shoal status --check || fail "$(machine_exec m2 shoal status)"

@@ -127,6 +127,7 @@ case_a_volume_stays_on_a_disk_that_recovers_before_a_manual_failover() {
     machine_exec m2 mount -o remount,bind,rw /var/lib/shoal/volumes
     expect_soon 40 "the pod" _books_is m1 "start start"
     expect_match "the volume" 'books +m2 +manual' "$(machine_exec m1 shoal status)"
-    expect_fail 1 machine_exec m1 shoal volume failover books --node-is-off --yes
+    expect_fail 1 machine_exec m1 shoal volume failover books --yes
+    expect_fail 1 machine_exec m1 shoal node remove m2 --node-is-off
     discard_cluster
 }

@@ -300,8 +300,8 @@ static void on_recovered(void *user, enum error_code code, const char *reason, s
     else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT)
         TEXT_FORMAT(message,
                     "this node lost its state and needs a majority of the voters to bind its "
-                    "volumes again. If its former identity was a voter and the other voters are "
-                    "up, run `shoal lease reset --voters-are-lost`");
+                    "volumes again. If its former identity was needed for that, remove it with "
+                    "the command that `shoal status` prints");
     else if (code != ERROR_NONE && code != ERROR_CONFLICT && code != ERROR_NOT_FOUND)
         TEXT_FORMAT(message, "cannot rebind this node's volumes: %.200s", reason);
     agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, message);

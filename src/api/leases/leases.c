@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shoal/majority.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/request/pending.h"
@@ -302,20 +303,27 @@ const struct backend leases_backend = {.get = get,
                                        .serve_implicit = nodes_lease_serve,
                                        .always_renews = true};
 
-/* ---- POST /shoal/v1/roster/reset?voters-are-lost=true[&off-for-good=NODE,...] */
+/* ---- /shoal/v1/roster/reset */
+
+void roster_reset_plan(struct api_request *request)
+{
+    buf_auto_t names = BUF_INIT;
+    (void)core_needs_takeover(request->api->host.core, &names);
+    respond_json(request, 200, json_pack("{s:o}", "mustBeOff", present_text(bytes_of_buf(&names))));
+}
 
 void roster_reset_handle(struct api_request *request)
 {
     const struct core_register_request strong = {.verb = CORE_ROSTER_RESET};
-    const char *off = request_query(request, "off-for-good");
-    const struct core_request core_request = {.verb = CORE_REGISTER,
-                                              .key = "",
-                                              .body = bytes_of_string(off != NULL ? off : ""),
-                                              .strong = &strong};
-    if (!request_strict_flag(request, "voters-are-lost")) {
+    const char *off = request_query(request, "nodesAreOff");
+    if (off == NULL) {
         respond_failure(request, 400, "BadRequest", NULL,
-                        "set voters-are-lost=true to confirm that the voters are permanently lost");
+                        "set nodesAreOff to the names of the nodes that are powered off");
         return;
     }
-    pending_submit(request, &core_request, respond_success);
+    pending_submit(
+        request,
+        &(struct core_request){
+            .verb = CORE_REGISTER, .key = "", .body = bytes_of_string(off), .strong = &strong},
+        respond_success);
 }

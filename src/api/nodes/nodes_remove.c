@@ -7,10 +7,9 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "model/object/harm.h"
 #include "model/object/volume_attachment.h"
 #include "shoal/majority.h"
 #include "src/api/admission/admit.h"
@@ -18,6 +17,7 @@
 #include "src/api/nodes/nodes.h"
 #include "src/api/request/failures.h"
 #include "src/api/request/pending.h"
+#include "src/api/volumes/bindings.h"
 #include "src/api/volumes/stranded.h"
 #include "src/api/write/delete.h"
 #include "src/api/write/write.h"
@@ -53,31 +53,45 @@ static void consider_target(struct removal_target *target, const struct core_mem
     }
 }
 
+/* A node that has left, is banned, removed or forgotten is no Node, but a volume may still wait for
+ * it. It then takes precedence over a running node with its name. */
+static void consider_former(struct api *api, struct removal_target *target, uint64_t node,
+                            const char *name)
+{
+    char id[17];
+    struct core_member member;
+    TEXT_FORMAT(id, "%016" PRIx64, node);
+    if (node == 0 || target->rank > 1 ||
+        (!string_equal(id, target->text) && !string_equal(name, target->text)) ||
+        (core_member(api->host.core, node, &member) && is_running(&member) && !member.banned))
+        return;
+    target->rank = 2;
+    target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
+    TEXT_COPY(target->former_name, name);
+}
+
 /* Returns the Node, or NULL if there is no such node. */
 static json_t *find_removal_target(struct api *api, struct removal_target *target)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1], id[17];
+    struct model_binding binding;
     CORE_MEMBERS_FOREACH (member, api->host.core)
         consider_target(target, member, core_member_is_listed(api->host.core, member));
-    if (target->rank > 0)
-        return nodes_present(api, &target->member);
-    /* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for
-     * it. It can be removed by its ID. */
     CORE_OBJECTS_FOREACH (pv, api->host.core,
-                          model_key_prefix(&model_kind_persistentvolume, NULL, prefix)) {
-        char id[17];
-        const uint64_t node =
-            model_volume_pinned_node(KUBE_OF(persistent_volume, pv), target->former_name);
-        TEXT_FORMAT(id, "%016" PRIx64, node);
-        if (node == 0 || !string_equal(id, target->text))
-            continue;
-        target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
-        break;
-    }
-    return target->member.node == 0
-               ? NULL
+                          model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        consider_former(api, target, model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name),
+                        name);
+    CORE_OBJECTS_FOREACH (pvc, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+        if (binding_find(api, pvc, &binding) && !binding.anywhere)
+            consider_former(api, target, binding.node, binding.node_name);
+    if (target->rank == 0)
+        return NULL;
+    TEXT_FORMAT(id, "%016" PRIx64, target->member.node);
+    return target->member.record != NULL
+               ? nodes_present(api, &target->member)
                : json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Node",
-                           "metadata", "name", target->former_name, "uid", target->text);
+                           "metadata", "name", target->former_name, "uid", id);
 }
 
 /* Parses the DeleteOptions. A Node's UID is its ID and not a UUID, so the preconditions are checked
@@ -106,16 +120,12 @@ static bool read_removal_options(struct api_request *request, const json_t *node
 }
 
 static void submit_removal(struct api_request *request, json_t *node, uint64_t id,
-                           struct core_request *core_request, const json_t *stranded)
+                           struct core_request *core_request, json_t *causes)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
     const char *name = field_text(node, "metadata.name");
     json_t *status = delete_status_of(&model_kind_node, json_incref(node));
-    json_t *causes = json_array();
-    JSON_ARRAY_FOREACH (item, stranded)
-        json_array_append_new(causes,
-                              json_pack("{s:s, s:O}", "reason", "StrandedVolume", "message", item));
-    json_object_set_new(json_object_get(status, "details"), "causes", causes);
+    json_object_set(json_object_get(status, "details"), "causes", causes);
     if (core_request->dry_run) {
         respond_json(request, 200, status);
         return;
@@ -140,16 +150,20 @@ static void remove_member(struct api_request *request, const struct core_member 
                         name);
         return;
     }
-    json_auto_t *stranded = stranded_by_removal(request->api, member->node);
+    json_auto_t *causes = stranded_by_removal(request->api, member->node, name);
+    const bool is_off = request_strict_flag(request, "nodeIsOff");
     struct error error = ERROR_INIT;
-    if (core_require_majority(request->api->host.core, &error) < 0)
+    /* A client shows what the removal loses before it takes over the vote. */
+    if (!(is_off && core_request->dry_run) &&
+        core_require_majority(request->api->host.core, &error) < 0)
         respond_error(request, error.code, error.message);
-    else if (json_array_size(stranded) > 0 && !request_strict_flag(request, "keepVolumes"))
+    else if ((json_array_size(causes) > 0 && !request_strict_flag(request, "keepVolumes")) ||
+             (field_find(causes, "reason", MODEL_CAUSE_PINNED) != NULL && !is_off))
         respond_failure(request, 409, "Conflict", NULL,
                         "%s. To remove the node anyway, run `shoal node remove %s`",
-                        json_text(json_array_get(stranded, 0)), target);
+                        field_text(json_array_get(causes, 0), "message"), target);
     else
-        submit_removal(request, node, member->node, core_request, stranded);
+        submit_removal(request, node, member->node, core_request, causes);
 }
 
 bool nodes_remove(struct write *write)

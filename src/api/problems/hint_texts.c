@@ -150,11 +150,11 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                              "restore the volume from a backup. "
                              "`shoal volume list -n {namespace}` shows the node.",
     [HINT_CLAIM_HAS_REPLICA] =
-        "Bring the volume's node back. Otherwise power it off, and accept the loss of the newest "
-        "writes with `shoal volume failover {other} -n {namespace} --node-is-off`.",
-    [HINT_CLAIM_DISK_FAILED] =
-        "Repair the disk, or accept the loss of the newest writes with `shoal volume failover "
-        "{other} -n {namespace}`.",
+        "Bring the volume's node back, or have an administrator power it off and remove it. "
+        "`shoal volume list -n {namespace}` shows the age of the replica.",
+    [HINT_CLAIM_ACCEPT_LOSS] =
+        "Bring the volume's node or disk back, or accept the loss of the newest writes with `shoal "
+        "volume failover {other} -n {namespace}`.",
     [HINT_ROLLOUT_FAILED] =
         "Fix the new pods, or return to the previous version with `shoal rollout undo {object}`.",
     [HINT_UPDATE_DATA] = "The old pod serves while the download is retried. Fix the cause, or run "

@@ -143,6 +143,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/queue", queue_handle, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/shoal/v1/requests", requests_list, NULL, RULE_QUERY_INGRESSES},
     {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/roster/reset", roster_reset_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
     {HTTP1_GET, OIDC_PATH, oidc_get, NULL, RULE_PUBLIC},

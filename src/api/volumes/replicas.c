@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "shoal/majority.h"
 #include "shoal/volume_replicas.h"
 #include "src/api/lookup/lookup.h"
 
@@ -287,6 +288,9 @@ void volumes_failover(struct api_request *request)
     (void)model_node_id_parse(field_text(plan, "node"), SIZE_MAX, &node);
     if (node == 0)
         respond_error(request, ERROR_INVALID, "the body must be the plan of a failover");
+    else if (!request->client.from_peer &&
+             core_require_majority(request->api->host.core, &error) < 0)
+        respond_error(request, error.code, error.message);
     else if (node != relay_self(request->api) && request->client.from_peer)
         respond_error(request, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else if (node != relay_self(request->api))

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/harm.h"
 #include "model/object/volume_attachment.h"
 #include "shoal/volume_replicas.h"
 #include "src/api/lookup/lookup.h"
@@ -15,7 +16,7 @@
 /* Maximum total length of the volume names in the error message, so that the advice after them is
  * not truncated. */
 #define NAMES_BYTES_MAX 400
-/* Maximum volumes that a removal describes. It bounds the response, and fills a terminal. */
+/* Maximum volumes without a replica that a removal describes. That many fill a terminal. */
 #define DESCRIBED_MAX 50
 
 struct search {
@@ -91,7 +92,7 @@ static void explain(const struct search *search, const json_t *volumes, struct b
         buf_append_text(
             why, " A PVC moves to the node of its replica, which needs only the latest changes.");
     if (search->replicas_count > 0)
-        buf_append_text(why, " If a PVC's node is down, run `shoal volume failover` first.");
+        buf_append_text(why, " If a PVC's node is down, run `shoal node remove` for it first.");
     if (search->bound_count + search->replicas_count < count)
         buf_append_text(why, " To move an unbound volume, bind it with `shoal volume adopt`.");
     buf_append_text(why, " `shoal leave --keep-volumes` leaves the data on the node's disk.");
@@ -119,9 +120,14 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
 /* ---- Removing a node that is down */
 
 struct removal_search {
-    struct search common; /* `found` maps a volume name to a sentence. */
-    char name[256];       /* The node's name. */
+    struct search common; /* `found` maps a volume name to a cause. */
+    const char *name;     /* The node's name. */
 };
+
+static json_t *cause_of(const char *reason, const char *key, json_t *sentence)
+{
+    return json_pack("{s:s, s:s, s:o}", "reason", reason, "field", key, "message", sentence);
+}
 
 static json_t *describe_bound(struct removal_search *search, const struct store_object *pvc,
                               const struct model_key *key)
@@ -139,30 +145,32 @@ static json_t *describe_bound(struct removal_search *search, const struct store_
                 break;
             }
     if (replica_node[0] == '\0')
-        return json_sprintf("node %s has the only copy of persistentvolumeclaim %s/%s; its pods "
-                            "wait until the node returns or the PVC is restored from a backup",
-                            search->name, key->namespace_name, key->name);
-    return json_sprintf("node %s has the only current copy of persistentvolumeclaim %s/%s; to "
-                        "continue from its replica on %s, run `shoal volume failover %s -n %s "
-                        "--node-is-off`",
-                        search->name, key->namespace_name, key->name, replica_node, key->name,
-                        key->namespace_name);
+        return cause_of(MODEL_CAUSE_STRANDED, pvc->key,
+                        json_sprintf("node %s has the only copy of persistentvolumeclaim %s/%s; "
+                                     "its pods wait until the node returns, or until `shoal volume "
+                                     "restore` brings back a backup",
+                                     search->name, key->namespace_name, key->name));
+    return cause_of(MODEL_CAUSE_REPLICATED, pvc->key,
+                    json_sprintf("node %s has the only current copy of persistentvolumeclaim "
+                                 "%s/%s, and %s has a replica",
+                                 search->name, key->namespace_name, key->name, replica_node));
 }
 
 static void note_removed_pvc(struct removal_search *search, const struct store_object *pvc)
 {
     struct model_binding binding;
     struct model_key key;
-    json_t *sentence = json_null(); /* Marks the volume as bound, but not stranded. */
+    json_t *cause = json_null(); /* Marks the volume as bound, but not stranded. */
     if (!binding_find(search->common.api, pvc, &binding) || !model_key_parse(pvc->key, &key))
         return;
     if (!binding.anywhere && binding.node == search->common.node)
-        sentence = describe_bound(search, pvc, &key);
+        cause = describe_bound(search, pvc, &key);
     else if (!binding.anywhere && has_needed_replica(&search->common, pvc->key, &binding))
-        sentence = json_sprintf("node %s has a replica of persistentvolumeclaim %s/%s, whose own "
-                                "node is down too",
-                                search->name, key.namespace_name, key.name);
-    json_object_set_new(search->common.found, binding.volume, sentence);
+        cause = cause_of(MODEL_CAUSE_STRANDED, pvc->key,
+                         json_sprintf("node %s has a replica of persistentvolumeclaim %s/%s, whose "
+                                      "own node is down too",
+                                      search->name, key.namespace_name, key.name));
+    json_object_set_new(search->common.found, binding.volume, cause);
 }
 
 /* Returns the node that a provisioned PersistentVolume's affinity names, or "". */
@@ -185,8 +193,9 @@ static void note_retained(struct removal_search *search, const struct store_obje
         string_equal(provisioned_node(volume), search->name))
         json_object_set_new(
             search->common.found, name,
-            json_sprintf("node %s has the only copy of the retained persistentvolume %s",
-                         search->name, name));
+            cause_of(MODEL_CAUSE_STRANDED, object->key,
+                     json_sprintf("node %s has the only copy of the retained persistentvolume %s",
+                                  search->name, name)));
 }
 
 static void note_pinned(struct removal_search *search, const struct store_object *pv)
@@ -195,19 +204,20 @@ static void note_pinned(struct removal_search *search, const struct store_object
     if (model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name) == search->common.node)
         json_object_set_new(
             search->common.found, pv->key,
-            json_sprintf(
-                "node %s may still have persistentvolume %s mounted; the removal lets another node "
-                "mount it, which corrupts it unless %s is powered off",
-                name, strrchr(pv->key, '/') + 1, name));
+            cause_of(MODEL_CAUSE_PINNED, pv->key,
+                     json_sprintf("node %s may still have persistentvolume %s mounted; the removal "
+                                  "lets another node "
+                                  "mount it, which corrupts it unless %s is powered off",
+                                  name, strrchr(pv->key, '/') + 1, name)));
 }
 
-json_t *stranded_by_removal(struct api *api, uint64_t node)
+json_t *stranded_by_removal(struct api *api, uint64_t node, const char *name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct removal_search search = {.common = {.api = api, .node = node, .found = json_object()}};
-    json_t *sentences = json_array();
+    struct removal_search search = {.common = {.api = api, .node = node, .found = json_object()},
+                                    .name = name};
+    json_t *causes = json_array();
     size_t count = 0;
-    (void)nodes_name(api, node, search.name);
     CORE_OBJECTS_FOREACH (object, api->host.core,
                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
         note_pinned(&search, object);
@@ -217,14 +227,16 @@ json_t *stranded_by_removal(struct api *api, uint64_t node)
     CORE_OBJECTS_FOREACH (object, api->host.core,
                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
         note_retained(&search, object);
-    JSON_OBJECT_FOREACH (volume, sentence, search.common.found) {
-        if (json_is_string(sentence) && count++ < DESCRIBED_MAX)
-            json_array_append(sentences, sentence);
+    JSON_OBJECT_FOREACH (volume, cause, search.common.found) {
+        if (string_equal(field_text(cause, "reason"), MODEL_CAUSE_REPLICATED) ||
+            (json_is_object(cause) && count++ < DESCRIBED_MAX))
+            json_array_append(causes, cause);
     }
     if (count > DESCRIBED_MAX)
-        json_array_append_new(sentences,
-                              json_sprintf("the removal of node %s affects %zu more volumes",
-                                           search.name, count - DESCRIBED_MAX));
+        json_array_append_new(
+            causes, cause_of(MODEL_CAUSE_STRANDED, "",
+                             json_sprintf("the removal of node %s affects %zu more volumes", name,
+                                          count - DESCRIBED_MAX)));
     json_decref(search.common.found);
-    return sentences;
+    return causes;
 }

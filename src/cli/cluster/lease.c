@@ -1,4 +1,4 @@
-/* shoal lease list and reset: manage strong leases (proto/registers.md 5). */
+/* shoal lease list: shows strong leases (proto/registers.md 5). */
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
@@ -12,15 +12,6 @@ static const struct cli_option list_options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
     {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
-    {.name = NULL},
-};
-
-static const struct cli_option reset_options[] = {
-    {.name = "voters-are-lost",
-     .help = "Confirm that the other voters are permanently lost, not partitioned"},
-    {.name = "off-for-good",
-     .value = "NODE,...",
-     .help = "Confirm that these nodes never start again with their state"},
     {.name = NULL},
 };
 
@@ -132,34 +123,6 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-/* ---- Reset */
-
-static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
-{
-    struct error error = ERROR_INIT;
-    struct client *client = NULL;
-    buf_auto_t path = BUF_INIT;
-    const char *off = cli_value(arguments, "off-for-good");
-    buf_append_text(&path, "/shoal/v1/roster/reset?voters-are-lost=true");
-    if (off != NULL)
-        percent_append(&path, "&off-for-good=", off);
-    const struct client_request request = {.method = "POST", .path = buf_text(&path)};
-    if (off == NULL && !cli_flag(arguments, "voters-are-lost", false)) {
-        error_set(&error, ERROR_INVALID,
-                  "this makes the agent's node the only voter on leases. State known only "
-                  "to the other voters is lost, and a holder may still rely on a lease "
-                  "they granted. Make sure that they are permanently down, "
-                  "then pass --voters-are-lost");
-        return cli_fail(cli, &error);
-    }
-    if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        client_call(client, &request, NULL, &error) < 0)
-        return cli_fail(cli, &error);
-    fprintf(cli->io.out, "This node is now the only voter on leases. Other nodes become "
-                         "voters once they are stable.\n");
-    return CLI_OK;
-}
-
 const struct cli_command command_lease_list = {
     .name = "lease list",
     .synopsis = "",
@@ -174,22 +137,4 @@ const struct cli_command command_lease_list = {
     .options = list_options,
     .remote = true,
     .run = run_list,
-};
-
-const struct cli_command command_lease_reset = {
-    .name = "lease reset",
-    .synopsis = "",
-    .summary = "Take over after the permanent loss of most voters",
-    .description =
-        "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
-        "permanently lost, never during a partition. State known only to them is gone.\n"
-        "\n"
-        "Lost voters that start without reaching this node grant leases again, and any node that\n"
-        "is cut off may still rely on a lease that they granted. You must therefore name every\n"
-        "node that is down with --off-for-good.",
-    .examples = "shoal lease reset --voters-are-lost --off-for-good=m1,m3",
-    .options = reset_options,
-    .remote = true,
-    .acts_on_one_node = true,
-    .run = run_reset,
 };

@@ -55,6 +55,17 @@ void volume_await_replicas(struct cli *cli, struct client *client, const json_t 
 int volume_await_copy(struct client *client, const char *namespace_name, const char *name,
                       uint64_t timeout_ms, struct error *error);
 
+/* ---- volume_failover.c */
+
+/* Gets the plan (shoal/volume_replicas.h) for the PVC and those that fail over with it, and adds
+ * "namespace" and "claim". `node` is NULL for the newest replica. */
+int failover_read_plan(struct client *client, const char *namespace_name, const char *claim,
+                       const char *node, json_t **ret_plan, struct error *error);
+/* Prints what the plan loses. */
+void failover_explain(struct cli *cli, const json_t *plan);
+/* Carries out the plans side by side, and prints each outcome. Returns false if any has failed. */
+bool failover_carry_out(struct cli *cli, struct client *client, json_t *plans, bool node_is_off);
+
 /* ---- volume_replicas.c */
 
 /* Returns the list of replicas in the PVC's status, or NULL. */

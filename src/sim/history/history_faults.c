@@ -156,25 +156,33 @@ static void reboot_voter(struct history *history)
     await_all_nodes(history);
 }
 
-static void take_over(struct history *history)
+/* The steps of `shoal node remove`. Of two nodes, the other one takes over first. */
+static void remove_voter(struct history *history)
 {
     static const struct core_register_request reset = {.verb = CORE_ROSTER_RESET};
     struct sim *sim = history->sim;
-    struct sim_node *voter = first_voter(history);
-    char name[16];
-    TEXT_FORMAT(name, "m%u", voter->index);
+    struct sim_node *voter = first_voter(history), *other = &sim->nodes[voter->index == 0];
+    char key[CORE_REMOVAL_KEY_BYTES];
+    buf_auto_t names = BUF_INIT;
+    (void)core_removal_key(core_self(voter->core), key);
     for (size_t i = 0; i < history->joined_count * HISTORY_CLIENTS; i++)
-        if (history->clients[i].write != 0)
+        if (history->clients[i].write != 0 && history->joined_count == 2)
             history->writes[history->clients[i].write - 1].spans_takeover = true;
     node_power_off(sim, voter);
     history_note_fault(history);
     run_clients(history, FAULT_MS_MAX);
-    sim_trace(sim, "the other node takes over from %s", name);
+    sim_trace(sim, "m%u removes m%u", other->index, voter->index);
+    if (core_needs_takeover(other->core, &names))
+        request_send(
+            sim, other,
+            (struct core_request){
+                .verb = CORE_REGISTER, .key = "", .body = bytes_of_buf(&names), .strong = &reset});
     request_send(
-        sim, &sim->nodes[1 - voter->index],
-        (struct core_request){
-            .verb = CORE_REGISTER, .key = "", .body = bytes_of_string(name), .strong = &reset});
-    expect_conditional_write(history, "after a takeover");
+        sim, other,
+        (struct core_request){.verb = CORE_APPLY, .key = key, .body = bytes_of_string("{}")});
+    expect_conditional_write(history, "after a removal");
+    if (core_get(other->core, key) == NULL)
+        sim_break(sim, "invariant 179: m%u is not removed", voter->index);
     await_all_nodes(history);
 }
 
@@ -229,10 +237,10 @@ static void run_faults(struct history *history)
     if (sim->options.nodes > 1)
         damage_voter(history);
     reboot_voter(history);
-    if (sim->options.nodes == 2) {
+    if (sim->options.nodes == 2)
         reboot_voter(history);
-        take_over(history);
-    }
+    if (sim->options.nodes > 1)
+        remove_voter(history);
     history->is_stopping = true;
     while (!history_tick(history) && sim_run_until(sim, sim->now_ms + TICK_MS))
         continue;

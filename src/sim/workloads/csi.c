@@ -323,7 +323,7 @@ static bool check_removal(struct csi *csi, const struct csi_volume *volume)
         return false;
     for (node = sim->nodes; node->powered;)
         node++;
-    TEXT_FORMAT(name, "m%u?keepVolumes=true", node->index);
+    TEXT_FORMAT(name, "m%u?keepVolumes=true&nodeIsOff=true", node->index);
     json_decref(csi_call(csi, "DELETE", "/api/v1/nodes", name, NULL));
     return await_csi(csi, all_pods_run, "a volume waits for a node that was removed") &&
            bring_back(csi, node);

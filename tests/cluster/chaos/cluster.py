@@ -16,7 +16,7 @@ SERVICE = ('10.96.54.32', 5432)  # as in database.yaml
 SHARED = RUN_DIRECTORY / 'shared'  # has the same path on every node
 MANIFEST = SHARED / 'database.yaml'
 IMAGE = SHARED / 'postgres.tar'
-RESET = ('lease', 'reset', '--voters-are-lost')
+TAKEOVER = r'(?:take over with|If that is off, run) `shoal (node remove [^`]*)`'
 # Sends an SSLRequest, to which a PostgreSQL server without TLS responds with "N".
 PROBE = r'exec 3<>/dev/tcp/%s/%d; printf "\0\0\0\10\4\322\26\57" >&3; read -rn1 -u3 byte; [[ $byte == N ]]' % SERVICE
 
@@ -155,7 +155,7 @@ class Cluster:
         """Does what Shoal recommends in that output of a command or in its status. There must be no fault."""
         for node in self.running()[:1]:
             advice = output + status.problems(node.shoal('status', timeout_s=10, quiet=True).output)
-            if 'shoal lease reset' in advice and self._majority_is_lost(node):
+            if re.search(TAKEOVER, advice) and self._majority_is_lost(node):
                 journal.detail(f'Shoal advises:\n{advice}')
                 self.votes_lost = not self.reset_voters(node)
             elif adoption := re.search(r'`shoal (volume adopt [^`]* --node (\S+) --replace)`', advice):
@@ -173,11 +173,14 @@ class Cluster:
                 self._handle_orphans(node, advice, obstructive='unbound volume' in output)
 
     def reset_voters(self, node):
-        """Resets the voters, whose state the caller knows to be gone. Returns true on success."""
-        result = node.shoal(*RESET)
-        if confirmation := re.search(r'--off-for-good=\S+', result.output):
-            result = node.shoal(*RESET, confirmation[0])
-        return result.ok
+        """Takes over as a rejected request advises, from voters whose state the caller knows to be gone. Returns true on success."""
+        def has_majority():
+            result = node.shoal('lease', 'list', timeout_s=15)
+            for _ in range(2):  # Given one name of a long list, the command names the others.
+                if advice := re.search(TAKEOVER, result.output):
+                    result = node.shoal(*advice[1].split(), '--node-is-off', timeout_s=RECOVERY_S)
+            return result.ok
+        return journal.wait(RECOVERY_S, lambda: not self._wrong_members(node) and has_majority(), 2)
 
     def _majority_is_lost(self, node):
         """The manual allows a reset only if voters are lost for good, and not merely slow to return."""
@@ -199,7 +202,7 @@ class Cluster:
                 continue
             # Never make up for advice to promote a replica, which would lose the rows of this volume.
             if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], holder) in current and \
-                    not re.search('shoal volume failover|is promoted', advice):
+                    not re.search('` promotes|shoal volume failover|is promoted', advice):
                 journal.detail(f'Shoal advises:\n{advice}\n{orphan["reason"]}')
                 node.shoal('volume', 'adopt', *volume, 'data', '--replace')
             elif self.client.down_for_s() < 1 and obstructive:

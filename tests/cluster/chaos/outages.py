@@ -56,13 +56,11 @@ def takeover(cluster, random):
         return survivor.shoal('annotate', '--overwrite', 'service', 'db', f'written={time.monotonic()}', timeout_s=20)
 
     def takes_over():
-        advice = re.search(r'`shoal (lease reset [^`]*)`', write().output)
-        return advice and survivor.shoal(*advice[1].split()).ok
+        advice = re.search(r'`shoal (node remove [^`]*)`', write().output)
+        return advice and survivor.shoal(*advice[1].split(), '--node-is-off', timeout_s=RECOVERY_S).ok
     for _ in faults.power_cut(cluster, random, [voter]):
         journal.expect(f'a rejected write names a command with which {survivor} takes over', takes_over, RECOVERY_S, 2)
         journal.expect(f'{survivor} accepts writes after the takeover', lambda: write().ok, RECOVERY_S, 2)
-        if cluster.client.node is voter:
-            storage.promote(cluster, survivor)
         since = time.monotonic()
         journal.expect('the database accepts writes after the takeover', lambda: cluster.client.last_write_at > since, RECOVERY_S)
 

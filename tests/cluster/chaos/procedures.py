@@ -164,10 +164,10 @@ def restore_cluster(cluster, random, first=None):
     _restore(cluster, first)
     cluster.found(first)
     first.synchronized = True
+    for node in others:  # Otherwise the removal would promote replicas of their volumes.
+        cluster.join(node)
     if not cluster.reset_voters(first):
         raise journal.Failure(f'the voters cannot be reset on {first}')
-    for node in others:
-        cluster.join(node)
     for node in cluster.members():
         cluster.load_image(node)
 
@@ -245,8 +245,8 @@ def fail_over(cluster, random):
     fail = faults.partition if is_automatic and random.random() < 0.5 else faults.power_cut
     fault = fail(cluster, random, [source])
     next(fault)
-    if not is_automatic:  # The command may refuse, for example if the node was the only voter.
-        journal.wait(10, lambda: via.shoal('volume', 'failover', 'data', '--node-is-off', '--yes', timeout_s=20).ok, 2)
+    if not is_automatic:  # The command may refuse, for example if other nodes are down too.
+        journal.wait(10, lambda: via.shoal('node', 'remove', source, '--node-is-off', timeout_s=20).ok, 2)
     journal.wait(FAILOVER_S if is_automatic else 5, lambda: cluster.client.node is not source)
     yield
     next(fault, None)

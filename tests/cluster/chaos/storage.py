@@ -58,7 +58,7 @@ def replicate(cluster):
 
 def promote(cluster, holder):
     """Fails over to the node, so that the client checks the rows in its replica. The source must be off."""
-    words = ('volume', 'failover', 'data', '--node-is-off', '--yes')
+    words = ('node', 'remove', cluster.client.node, '--node-is-off')
     off_at = time.monotonic()
     journal.expect('a replica takes over', lambda: cluster.client.last_write_at > off_at or holder.shoal(*words, timeout_s=20).ok)
     journal.expect('the new server accepts writes', lambda: cluster.client.last_write_at > off_at)

@@ -439,7 +439,7 @@ END_TEST
 
 START_TEST(a_roster_reset_reports_success)
 {
-    again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
+    again("POST", "/shoal/v1/roster/reset?nodesAreOff=", "", 200);
     ck_assert_str_eq(at(&response, "status"), "Success");
 }
 END_TEST

@@ -239,6 +239,9 @@ START_TEST(a_node_with_the_only_copy_is_removed_only_on_request)
     again("GET", REMOVE_N2, NULL, 404);
     pass(20);
     ck_assert_uint_eq(look()->node, 0x22);
+    /* Its failover may have failed. */
+    again("DELETE", "/api/v1/nodes/0000000000000022?keepVolumes=true", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "persistentvolumeclaims/default/data"));
 }
 END_TEST
 
@@ -277,6 +280,8 @@ START_TEST(a_removal_names_the_volumes_that_it_releases)
     again("DELETE", node, NULL, 409);
     ck_assert_ptr_nonnull(strstr(response.text, "n2 may still have persistentvolume disk mounted"));
     buf_printf(&confirmed, "%s?keepVolumes=true", node);
+    again("DELETE", buf_text(&confirmed), NULL, 409);
+    buf_append_text(&confirmed, "&nodeIsOff=true");
     again("DELETE", buf_text(&confirmed), NULL, 200);
     ck_assert(core_get(rig.core, CORE_REMOVAL_PREFIX "0000000000000022") != NULL);
 }
@@ -399,7 +404,7 @@ START_TEST(registers_are_restored_after_a_reset)
 {
     bind_claim();
     publish(OTHER_NODE, 2);
-    again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
+    again("POST", "/shoal/v1/roster/reset?nodesAreOff=", "", 200);
     pass(2);
     submit_register(CORE_REGISTER_READ, "");
     ck_assert_ptr_nonnull(memmem(reply.data, reply.size_bytes, "0000000000000077", 16));
@@ -441,7 +446,7 @@ START_TEST(the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down)
     pass(2);
     again("POST", "/shoal/v1/leave?force=true", "", 409);
     ck_assert_ptr_nonnull(strstr(at(&response, "message"), "persistentvolumeclaim default/data"));
-    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "shoal volume failover"));
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "shoal node remove"));
 }
 END_TEST
 

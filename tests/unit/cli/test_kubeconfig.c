@@ -169,7 +169,7 @@ START_TEST(an_alias_of_the_shared_context_is_not_a_node)
         fake_file("config", "contexts: [{name: dev, context: {cluster: prod, user: prod}}]\n");
     expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--name", "prod"));
     expect_failure(FAKE_RUN_ALONE("leave", "--context", "dev"), "acts on one node");
-    expect_failure(FAKE_RUN_ALONE("lease", "reset", "--voters-are-lost", "--context", "prod"),
+    expect_failure(FAKE_RUN_ALONE("admin", "set-aside", "list", "--context", "prod"),
                    "acts on one node");
 }
 END_TEST

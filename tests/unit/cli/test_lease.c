@@ -1,4 +1,4 @@
-/* Tests `lease list` and `lease reset`. */
+/* Tests `lease list`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,29 +67,6 @@ START_TEST(a_missing_majority_is_reported)
 }
 END_TEST
 
-START_TEST(reset_requires_confirmation)
-{
-    struct fake_run run = FAKE_RUN_ALONE("lease", "reset");
-    ck_assert_int_eq(run.code, 1);
-    ck_assert_ptr_nonnull(strstr(run.err, "may still rely on a lease"));
-    fake_run_fini(&run);
-    static const struct fake_exchange script[] = {
-        {.request = "POST /shoal/v1/roster/reset?voters-are-lost=true",
-         .status = 200,
-         .body = "{\"kind\":\"Status\",\"status\":\"Success\"}"}};
-    run = FAKE_RUN(script, "lease", "reset", "--voters-are-lost");
-    ck_assert_int_eq(run.code, 0);
-    fake_run_fini(&run);
-    static const struct fake_exchange named[] = {
-        {.request = "POST /shoal/v1/roster/reset?voters-are-lost=true&off-for-good=m1%2Cm3",
-         .status = 200,
-         .body = "{\"kind\":\"Status\",\"status\":\"Success\"}"}};
-    run = FAKE_RUN(named, "lease", "reset", "--off-for-good=m1,m3");
-    ck_assert_int_eq(run.code, 0);
-    fake_run_fini(&run);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("cli/lease");
@@ -97,7 +74,6 @@ int main(void)
     tcase_add_test(tcase, list);
     tcase_add_test(tcase, list_all_namespaces_and_empty_list);
     tcase_add_test(tcase, a_missing_majority_is_reported);
-    tcase_add_test(tcase, reset_requires_confirmation);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -341,8 +341,116 @@ START_TEST(failover_needs_consent_and_a_fenced_node)
                                             .body = _i == 0 ? PLAN("true") : PLAN("false")}};
     struct fake_run run = FAKE_RUN(script, "volume", "failover", "db");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, _i == 0 ? "not confirmed" : "--node-is-off");
+    EXPECT_HAS(run.err, _i == 0 ? "not confirmed" : "`shoal node remove m2`");
     fake_run_fini(&run);
+}
+END_TEST
+
+#define RESPONSE(line, text) {.request = line, .status = 200, .body = text}
+#define TAKEOVER(names)      RESPONSE("GET /shoal/v1/roster/reset", "{\"mustBeOff\":\"" names "\"}")
+#define RESET(names)         RESPONSE("POST /shoal/v1/roster/reset?nodesAreOff=" names, "{}")
+#define REMOVAL(node, keeps, off)                                                                  \
+    "DELETE /api/v1/nodes/" node "?keepVolumes=" keeps "&nodeIsOff=" off
+#define DRY_RUN(causes)                                                                            \
+    RESPONSE(REMOVAL("m2", "true", "true"),                                                        \
+             "{\"details\":{\"name\":\"m2\",\"uid\":\"2\",\"causes\":[" causes "]}}")
+#define DB_KEY        "\"persistentvolumeclaims/default/db\""
+#define CAUSE(reason) "{\"reason\":\"" reason "\",\"field\":" DB_KEY ",\"message\":\"a loss\"}"
+#define OLD_COPY(state)                                                                            \
+    RESPONSE("GET /shoal/v1/volumes", LIST("{\"node\":\"m3\",\"volumes\":[{\"claim\":" DB_KEY      \
+                                           ",\"state\":\"" state "\"}]}"))
+#define FAILS_OVER(fenced)                                                                         \
+    DRY_RUN(CAUSE("ReplicatedVolume")), OLD_COPY("Orphaned"),                                      \
+        RESPONSE("GET " FAILOVER, PLAN(fenced))
+
+static void expect_run(struct fake_run run, int code, const char *out, const char *err)
+{
+    ck_assert_msg(run.code == code, "exit status %d: %s", run.code, run.err);
+    EXPECT_HAS(run.out, out);
+    EXPECT_HAS(run.err, err);
+    fake_run_fini(&run);
+}
+
+START_TEST(a_removal_that_loses_nothing_asks_nothing)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /shoal/v1/roster/reset", .status = 403, .body = "{}"},
+        DRY_RUN(""),
+        RESPONSE(REMOVAL("m2", "false", "false"), "{}")};
+    expect_run(FAKE_RUN(script, "node", "remove", "m2"), 0, "node/m2 removed", "");
+}
+END_TEST
+
+START_TEST(yes_does_not_confirm_that_a_node_is_off)
+{
+    static const struct fake_exchange vote[] = {TAKEOVER("m2"), DRY_RUN("")};
+    static const struct fake_exchange volume[] = {TAKEOVER(""), FAILS_OVER("false")};
+    static const struct fake_exchange pin[] = {TAKEOVER(""), DRY_RUN(CAUSE("PinnedVolume")),
+                                               OLD_COPY("Orphaned")};
+    expect_run(FAKE_RUN(vote, "node", "remove", "m2", "--yes"), 1, "takes over", "--node-is-off");
+    expect_run(FAKE_RUN(volume, "node", "remove", "m2", "--yes"), 1, "40s ago", "--node-is-off");
+    expect_run(FAKE_RUN(pin, "node", "remove", "m2", "--yes"), 1, "two writers", "--node-is-off");
+}
+END_TEST
+
+START_TEST(a_removal_waits_for_a_lease_instead_of_asking_about_power)
+{
+    static const struct fake_exchange script[] = {
+        TAKEOVER(""), FAILS_OVER("true"), RESPONSE(REMOVAL("m2", "true", "false"), "{}"),
+        RESPONSE("POST " FAILOVER, "{\"waitsFor\":\"the lease\"}"),
+        RESPONSE("POST " FAILOVER, "{\"done\":true}")};
+    expect_run(FAKE_RUN(script, "node", "remove", "m2", "--yes"), 0, "failed over", "the lease");
+}
+END_TEST
+
+START_TEST(one_answer_takes_over_removes_and_fails_over)
+{
+    static const struct fake_exchange script[] = {
+        TAKEOVER("m2"), FAILS_OVER("false"), RESET("m2"),
+        RESPONSE(REMOVAL("m2", "true", "true"), "{}"),
+        RESPONSE("POST " FAILOVER "&nodeIsOff=true", "{\"done\":true}")};
+    fake_input = "y\n";
+    fake_input_terminal = true;
+    struct fake_run run = FAKE_RUN(script, "node", "remove", "m2");
+    fake_input = NULL;
+    fake_input_terminal = false;
+    expect_run(run, 0, "failed over to m3", "Is m2 powered off");
+}
+END_TEST
+
+START_TEST(a_takeover_needs_every_name_even_if_it_is_no_node)
+{
+    static const struct fake_exchange one[] = {TAKEOVER("m2 m4"), DRY_RUN("")};
+    static const struct fake_exchange both[] = {
+        TAKEOVER("m2 m4"),
+        DRY_RUN(""),
+        {.request = REMOVAL("m4", "true", "true"), .status = 404, .body = "{}"},
+        RESET("m2%2Cm4"),
+        RESPONSE(REMOVAL("m2", "false", "true"), "{}")};
+    expect_run(FAKE_RUN(one, "node", "remove", "m2", "--node-is-off"), 1, "",
+               "`shoal node remove m2 m4`");
+    expect_run(FAKE_RUN(both, "node", "remove", "m2", "m4", "--node-is-off"), 0, "only voter", "");
+}
+END_TEST
+
+START_TEST(a_removal_prefers_the_data_of_a_reinstalled_node)
+{
+    static const struct fake_exchange script[] = {
+        TAKEOVER("m2"), DRY_RUN(CAUSE("ReplicatedVolume")), OLD_COPY("Recovering"), RESET("m2"),
+        RESPONSE(REMOVAL("m2", "true", "true"), "{}")};
+    expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0,
+               "m3 still has its data", "");
+}
+END_TEST
+
+START_TEST(a_removal_vouches_for_no_other_node)
+{
+    static const struct fake_exchange script[] = {
+        TAKEOVER(""), DRY_RUN(CAUSE("ReplicatedVolume")), OLD_COPY("Orphaned"),
+        RESPONSE("GET " FAILOVER, "{\"claims\":[{\"from\":\"m2\"},{\"from\":\"m4\"}]}"),
+        RESPONSE(REMOVAL("m2", "true", "false"), "{}")};
+    expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0, "removed",
+               "does not fail over: its pod also has a volume on node m4");
 }
 END_TEST
 
@@ -509,6 +617,13 @@ int main(void)
     tcase_add_test(tcase, failover_states_the_loss_and_waits_for_the_lease);
     tcase_add_loop_test(tcase, failover_needs_consent_and_a_fenced_node, 0, 2);
     tcase_add_test(tcase, a_drain_reports_a_volume_that_can_get_no_replica);
+    tcase_add_test(tcase, a_removal_that_loses_nothing_asks_nothing);
+    tcase_add_test(tcase, yes_does_not_confirm_that_a_node_is_off);
+    tcase_add_test(tcase, a_removal_waits_for_a_lease_instead_of_asking_about_power);
+    tcase_add_test(tcase, one_answer_takes_over_removes_and_fails_over);
+    tcase_add_test(tcase, a_takeover_needs_every_name_even_if_it_is_no_node);
+    tcase_add_test(tcase, a_removal_prefers_the_data_of_a_reinstalled_node);
+    tcase_add_test(tcase, a_removal_vouches_for_no_other_node);
     tcase_add_test(tcase, a_drain_waits_for_the_vote_or_warns);
     tcase_add_test(tcase, a_drain_waits_for_a_complete_replica);
     tcase_add_test(tcase, a_drain_fails_if_no_replica_can_be_refreshed);

@@ -434,9 +434,13 @@ static void explain_promotion(const struct control_view *view,
                               const struct volume_constraints *place, struct buf *why)
 {
     struct model_binding binding;
-    if (!place->fails_over || !volumes_binding(view, place->pvc, &binding) ||
+    const bool is_bound = volumes_binding(view, place->pvc, &binding);
+    if (!place->fails_over || !is_bound ||
         !is_failover_automatic(view->store, place->pvc, &binding)) {
-        buf_append_text(why, "`shoal volume failover` promotes");
+        if (is_bound && member_of(view, place->node) == NULL)
+            buf_printf(why, "`shoal node remove %s` promotes", binding.node_name);
+        else
+            buf_append_text(why, "`shoal volume failover` promotes");
         return;
     }
     const boot_ms_t end_boot_ms = volumes_wait_end(view, &binding);

@@ -124,14 +124,11 @@ static void describe_wait_end(const struct control_view *view, boot_ms_t end_boo
                    (end_boot_ms - min_u64(end_boot_ms, view->now.boot_ms) + 999) / 1000);
 }
 
-/* Removing a node needs a majority of the voters. */
 static void describe_remedy(const struct control_view *view, const char *alternative,
                             struct buf *text)
 {
     buf_printf(text, "; to stop waiting, %suse shoal node remove",
                view->is_minority ? "" : alternative);
-    if (view->lacks_majority)
-        buf_append_text(text, " after shoal lease reset");
 }
 
 /* Appends a description of what a pod on an unreachable node is waiting for. */

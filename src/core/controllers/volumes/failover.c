@@ -176,7 +176,7 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
     if (!is_fenced)
         return volume->claim.binding.leased ? "the lease of the volume's node has not expired"
                : is_off                     ? "the binding is being read"
-                        : "the volume has no lease, so --node-is-off is required";
+                        : "the volume has no lease, and its node may be running";
     return NULL;
 }
 

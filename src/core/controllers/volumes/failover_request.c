@@ -128,9 +128,9 @@ static int check_claim(const struct control *control, const struct group_volume 
     if (!binding->leased && !binding->promoting && !node_is_off)
         return error_set(
             error, ERROR_CONFLICT,
-            "PVC %.100s has no lease, so its pod may still be running on node %s: make "
-            "sure that the node is off, then add --node-is-off",
-            name_of(volume), binding->node_name);
+            "PVC %.100s has no lease, so its pod may still be running on node %s: power "
+            "it off, and run `shoal node remove %s`",
+            name_of(volume), binding->node_name, binding->node_name);
     if (tracked == NULL || !tracked->replica.exists || tracked->replica.is_damaged)
         return error_set(error, ERROR_CONFLICT,
                          "the replica of PVC %.100s is missing or damaged; see `shoal volume list`",

@@ -102,8 +102,8 @@ static void stay(struct core *core, const char *obstacle)
     effects_reply(core->effects, core->leave.request, ERROR_UNAVAILABLE,
                   (struct bytes){.data = NULL},
                   "cannot leave: this node cannot hand over its vote: %s. Start the nodes that are "
-                  "down (see `shoal lease list`), or leave with --force and then run `shoal lease "
-                  "reset --voters-are-lost` on a remaining node",
+                  "down (see `shoal lease list`), or leave with --force and then follow `shoal "
+                  "status` on a remaining node",
                   obstacle);
     core->leave = (struct leave){.step = LEAVE_NONE};
     set_taint(core, NULL);

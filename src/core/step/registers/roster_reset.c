@@ -5,12 +5,14 @@
 #include "src/core/step/registers/roster_reset.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/registers/registers.h"
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63
@@ -116,25 +118,59 @@ bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf 
     }
     if (!needs_confirmation(core, off, &names))
         return true;
-    buf_printf(why,
-               "of the nodes that are down (%s), voters would grant leases again if they started "
-               "without reaching this node, and any may use its leases for 10 minutes. A volume or "
-               "StatefulSet could have two writers. Power them off for good, or remove their "
-               "state.mdb before they start. Then confirm that with --off-for-good=%s",
-               buf_text(&names), buf_text(&names));
+    buf_printf(why, "a takeover needs all of these nodes to be powered off: %s", buf_text(&names));
     return false;
+}
+
+/* Appends the nodes that a takeover replaces although it is safe without them: voters that were
+ * reinstalled, or else the peers for which the only voter waits. */
+static void name_replaced(const struct core *core, struct buf *names)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    const bool lacks_voters = roster->epoch != 0 && core->sole_voter.state != SOLE_VOTER_WAITING;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (view.self || view.status == MEMBER_ALIVE ||
+            (lacks_voters ? !register_roster_has(roster, view.node) : view.status == MEMBER_LEFT))
+            continue;
+        buf_append_text(names, names->size_bytes > 0 ? "," : "");
+        if (view.status != MEMBER_LEFT && view.record->name.size_bytes > 0)
+            buf_append_bytes(names, view.record->name);
+        else
+            buf_printf(names, "%016" PRIx64, view.node);
+    }
+}
+
+bool core_needs_takeover(const struct core *core, struct buf *names)
+{
+    if (registers_roster(core->registers)->epoch == 0
+            ? member_live_count(core->members) > 1
+            : !majority_rejects_writes(core) || strong_sees_majority(core))
+        return false;
+    (void)needs_confirmation(core, (struct bytes){.data = NULL}, names);
+    if (names->size_bytes == 0)
+        name_replaced(core, names);
+    for (size_t i = 0; i < names->size_bytes; i++)
+        if (names->data[i] == ',')
+            names->data[i] = ' ';
+    return names->size_bytes > 0;
 }
 
 void roster_reset_advise(const struct core *core, struct buf *message)
 {
     buf_auto_t names = BUF_INIT;
-    const bool has_names = needs_confirmation(core, (struct bytes){.data = NULL}, &names) &&
-                           names.size_bytes <= ADVISED_NAMES_BYTES_MAX;
-    buf_printf(message, ". %s `shoal lease reset --voters-are-lost%s%s`",
+    if (!core_needs_takeover(core, &names))
+        return;
+    /* Given one name, the command lists the others. */
+    const size_t shown_bytes = names.size_bytes <= ADVISED_NAMES_BYTES_MAX
+                                   ? names.size_bytes
+                                   : strcspn(buf_text(&names), " ");
+    buf_printf(message, ". %s `shoal node remove %.*s`",
                core->sole_voter.state == SOLE_VOTER_WAITING
                    ? "This voter waits for its peer, which may have taken over. If that is off, run"
-                   : "If the missing voters are off for good, take over with",
-               has_names ? " --off-for-good=" : "", has_names ? buf_text(&names) : "");
+                   : "If the missing voters are gone, power them off and take over with",
+               (int)shown_bytes, buf_text(&names));
 }
 
 void roster_reset_announce(struct core *core, uint64_t node)

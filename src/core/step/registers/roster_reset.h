@@ -9,7 +9,7 @@ struct core;
 /* Returns true if the other voters cannot form a majority again, given that the nodes in the
  * comma-separated list `off` never return. Otherwise appends the reason to `why`. */
 bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why);
-/* Ends the sentence in `message`, and appends one with the command that takes over. */
+/* If a takeover would help, ends the sentence in `message` and appends one with the command. */
 void roster_reset_advise(const struct core *core, struct buf *message);
 /* Tells a node that has returned about a reset. An old voter keeps deciding until it knows. */
 void roster_reset_announce(struct core *core, uint64_t node);

@@ -986,7 +986,7 @@ START_TEST(a_pair_follows_the_rule_of_larger_clusters)
     ck_assert_int_eq(await(swap(voter, "{\"n\":1}"), 20), ERROR_NONE);
     uint64_t request = swap(1 - voter, "{\"n\":2}");
     ck_assert_int_eq(await(request, 20), ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "--off-for-good="));
+    ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "`shoal node remove p"));
     request = apply(1 - voter, "{\"n\":2}");
     ck_assert_int_eq(await(request, 210), ERROR_NONE);
     ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "majority"));

@@ -261,18 +261,30 @@ static const struct response *reset_voters(size_t peer, const char *off)
                                                     .strong = &reset}));
 }
 
+/* Returns the list for which the peer would take over, in the form that a reset takes. */
+static const char *must_be_off(size_t peer, char ret_off[static 256])
+{
+    buf_auto_t names = BUF_INIT;
+    (void)core_needs_takeover(c.peers[peer].core, &names);
+    snprintf(ret_off, 256, "%s", buf_text(&names));
+    for (char *at = ret_off; (at = strchr(at, ' ')) != NULL;)
+        *at = ',';
+    return ret_off;
+}
+
 START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
 {
     static const size_t counts[] = {2, 3, 5};
     const size_t last = counts[_i] - 1, lost_count = (size_t)_i + 1;
     char off[256], part[256];
     start(counts[_i]);
+    ck_assert_str_eq(must_be_off(last, off), "");
     for (size_t i = 0; i < lost_count; i++)
         cluster_kill(&c, i);
     cluster_run(&c, 20000);
     const struct response *refusal = reset_voters(last, "");
     ck_assert_int_eq(refusal->code, ERROR_CONFLICT);
-    TEXT_COPY(off, strstr(refusal->text, "--off-for-good=") + 15);
+    ck_assert_ptr_nonnull(strstr(refusal->text, must_be_off(last, off)));
     size_t named_count = 1;
     for (const char *at = off; *at != '\0'; at++)
         named_count += *at == ',';
@@ -297,7 +309,8 @@ START_TEST(a_reset_names_every_possible_holder)
             cluster_kill(&c, i);
     for (size_t i = 0; i < 2; i++) {
         cluster_run(&c, 590000);
-        const char *off = strstr(reset_voters(survivor, "")->text, "--off-for-good=") + 15;
+        char off[256];
+        ck_assert_ptr_nonnull(strstr(reset_voters(survivor, "")->text, must_be_off(survivor, off)));
         ck_assert_uint_eq(strlen(off) + 1, 3 * strlen("m0,"));
     }
 }
@@ -442,7 +455,8 @@ START_TEST(the_only_voter_needs_its_peer_or_the_administrator_after_a_boot)
         cluster_run(&c, 60000);
         ck_assert(votes_after_restart(12000));
         ck_assert(!votes_after_restart(30000));
-        ck_assert_ptr_nonnull(strstr(reset_voters(0, "")->text, "--off-for-good=p1"));
+        ck_assert_ptr_nonnull(strstr(reset_voters(0, "")->text, "powered off: p1"));
+        ck_assert_str_eq(must_be_off(0, (char[256]){""}), "p1");
         ck_assert_int_eq(reset_voters(0, "p1")->code, ERROR_NONE);
         ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
         ck_assert(votes_after_restart(60000));

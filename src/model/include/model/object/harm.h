@@ -20,4 +20,10 @@
 #define MODEL_CONFIRM_VALUE  "ask"
 #define MODEL_CONFIRM_STATUS 428
 
+/* The reasons of the causes that the deletion of a Node returns. Their `field` is an object's key,
+ * and their `message` a sentence without a final period. */
+#define MODEL_CAUSE_STRANDED   "StrandedVolume"   /* Needs keepVolumes=true. */
+#define MODEL_CAUSE_REPLICATED "ReplicatedVolume" /* The same, but a replica can take over. */
+#define MODEL_CAUSE_PINNED     "PinnedVolume"     /* Needs nodeIsOff=true too. */
+
 #endif
