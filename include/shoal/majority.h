@@ -4,6 +4,11 @@
 
 #include "shoal/core.h"
 
+/* The problem of a node whose peers run, but use a key that it lacks. It is told to get that key,
+ * and neither to take over nor to remove them. */
+#define CORE_PROBLEM_LOCKED_OUT "LockedOut"
+bool core_is_locked_out(const struct core *core);
+
 /* Returns true if this node reaches a majority of the voters, as far as it knows. It turns false
  * within 5 s of a partition. After a start or a pause, it is false until the voters have responded.
  * In a two-node cluster, the only voter is the majority. O(voters log members). */

@@ -20,6 +20,7 @@
 #include "src/agent/host_info.h"
 #include "src/agent/host_settings.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
+#include "src/agent/keys/keys.h"
 #include "src/agent/listeners/audit_log.h"
 #include "src/agent/network/on_demand.h"
 #include "src/agent/network/policies.h"
@@ -188,6 +189,7 @@ static void on_timer(uv_timer_t *timer)
     check_stalls(agent);
     check_damage(agent);
     check_incompatible_peer(agent);
+    keys_check_lockout(agent);
     check_limits(agent);
     check_kernel_limits(agent);
     closed_ports_check(agent);

@@ -66,11 +66,22 @@ case_a_member_that_missed_a_revocation_is_told_what_to_do() {
     given_disposable_cluster
     machine_signal m5 agent KILL
     expect_soon 20 "m5 is dead" eval '[[ $(member_state m1 m5) == dead ]]'
+    machine_exec m1 shoal node remove m5 # The others then stop probing it.
     machine_exec m1 shoal key revoke "$(sealing_key m1)"
     machine_agent_start m5 --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 15 "m1 says so" grep -q 'needs a new token' "$(machine_log m1)"
     expect_soon 15 "m5 says so" grep -q 'needs a new token' "$(machine_log m5)"
     expect_equal "members" 4 "$(members_not_dead m1)"
+    expect_soon 20 "m5 has no contact" eval '[[ $(members_not_dead m5) == 1 ]]'
+    sleep 2 # Its problems are updated every second.
+    output=$(machine_exec m5 shoal status --problems)
+    expect_match "the status" "missed a key rotation.*shoal token" "$output"
+    expect_no_match "the status" "node remove|dead|are down" "$output"
+    expect_fail 1 machine_exec m5 shoal create configmap rejected
+    expect_match "the advice of a write" "needs a new token" "$output"
+    expect_no_match "the advice of a write" "node remove" "$output"
+    expect_fail 1 machine_exec m5 shoal node remove m1
+    expect_match "the removal" "other nodes are running" "$output"
     machine_signal m5 agent KILL
     cluster_share_token m1
     cluster_agent_start m5

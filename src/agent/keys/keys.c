@@ -11,16 +11,22 @@
 #include "base/text.h"
 #include "seal/random.h"
 #include "shoal/data_key.h"
+#include "shoal/majority.h"
 #include "src/agent/addresses/service_range.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/key_ring_file.h"
 #include "src/agent/keys/keys_internal.h"
+#include "src/agent/state/problems.h"
 #include "transport/net.h"
 #include "transport/token_file.h"
 
 /* Minimum interval between log messages about unknown keys. Many such packets can arrive per
  * second. */
 #define UNKNOWN_LOG_MS 60000
+/* Minimum interval between responses to removed keys, whose source addresses can be forged. */
+#define NOTICE_MS 100
+/* Longer than the interval at which a node probes its dead peers. */
+#define LOCKED_OUT_MS 300000
 
 static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLUSTER_ID_BYTES])
 {
@@ -331,6 +337,39 @@ void keys_changed(struct agent *agent, const struct effect *effect)
               now_sealing != sealing ? "now sealing" : "sealing", now_sealing);
 }
 
+void keys_check_lockout(struct agent *agent)
+{
+    struct core_member peer;
+    buf_auto_t message = BUF_INIT;
+    /* The evidence is not authenticated, so it only explains a lack of contact. */
+    if (agent_now().boot_ms < agent->keys->ahead_until_boot_ms &&
+        !core_sees_majority(agent->core) &&
+        core_member(agent->core, agent->keys->ahead_node, &peer))
+        buf_printf(&message,
+                   "it has missed a key rotation: %.*s is running, but uses a key that this node "
+                   "lacks. Get a new token there with `shoal token`",
+                   (int)peer.record->name.size_bytes, (const char *)peer.record->name.data);
+    agent_problem(agent, CORE_PROBLEM_LOCKED_OUT, PROBLEM_ERROR, buf_text(&message));
+}
+
+/* A node that has missed a rotation cannot open the response, but learns that this one runs. */
+static void note_lockout(struct agent *agent, const struct address *from, uint64_t sender_id,
+                         bool is_behind)
+{
+    char removal[CORE_REMOVAL_KEY_BYTES];
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    const bool is_member = core_member_record(agent->core, sender_id) != NULL;
+    if (!is_behind && is_member && sender_id != agent->identity.id) {
+        agent->keys->ahead_node = sender_id;
+        agent->keys->ahead_until_boot_ms = now_boot_ms + LOCKED_OUT_MS;
+        keys_check_lockout(agent);
+    } else if (is_behind && now_boot_ms >= agent->keys->notice_boot_ms &&
+               (is_member || core_get(agent->core, core_removal_key(sender_id, removal)) != NULL)) {
+        agent->keys->notice_boot_ms = now_boot_ms + NOTICE_MS;
+        (void)net_send_datagram(agent->net, 0, from, (struct bytes){.data = NULL});
+    }
+}
+
 void keys_unknown(struct agent *agent, const struct address *from, uint64_t sender_id,
                   uint8_t key_id)
 {
@@ -339,6 +378,8 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
     if (agent->core == NULL)
         return;
     const bool was_removed = core_key_was_removed(agent->core, key_id);
+    if (sender_id != 0)
+        note_lockout(agent, from, sender_id, was_removed);
     boot_ms_t *next_boot_ms =
         was_removed ? &agent->keys->removed_key_log_boot_ms : &agent->keys->unknown_key_log_boot_ms;
     if (now_boot_ms < *next_boot_ms)

@@ -19,6 +19,10 @@ struct keys {
     /* Earliest times to log another unknown or removed key. They are separate, so that another
      * cluster's traffic does not hide a member that missed a rotation. */
     boot_ms_t unknown_key_log_boot_ms, removed_key_log_boot_ms;
+    boot_ms_t notice_boot_ms; /* The earliest time to respond to another removed key. */
+    /* The last peer that seemed to use a key that this node lacks, and until when that counts. */
+    uint64_t ahead_node;
+    boot_ms_t ahead_until_boot_ms;
 };
 
 #endif

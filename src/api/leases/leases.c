@@ -309,7 +309,10 @@ void roster_reset_plan(struct api_request *request)
 {
     buf_auto_t names = BUF_INIT;
     (void)core_needs_takeover(request->api->host.core, &names);
-    respond_json(request, 200, json_pack("{s:o}", "mustBeOff", present_text(bytes_of_buf(&names))));
+    respond_json(request, 200,
+                 json_pack("{s:b, s:o}", "lockedOut",
+                           (int)core_is_locked_out(request->api->host.core), "mustBeOff",
+                           present_text(bytes_of_buf(&names))));
 }
 
 void roster_reset_handle(struct api_request *request)

@@ -10,8 +10,8 @@ extern const struct backend leases_backend;
 bool leases_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                  list_item add, void *context);
 json_t *leases_find(struct api *api, const char *namespace_name, const char *name);
-/* GET /shoal/v1/roster/reset returns {"mustBeOff": "NODE..."}, which is "" if no reset is needed.
- */
+/* GET /shoal/v1/roster/reset returns "lockedOut", and "mustBeOff" with names that are separated by
+ * spaces. There are none if no reset is needed. */
 void roster_reset_plan(struct api_request *request);
 /* POST /shoal/v1/roster/reset?nodesAreOff=NODE,... makes this node the only voter. */
 void roster_reset_handle(struct api_request *request);

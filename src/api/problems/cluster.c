@@ -102,6 +102,8 @@ static const char *explain_gaps(const struct core *core)
 {
     if (core_is_in_safe_mode(core))
         return "it is in safe mode, so this report omits the problems of workloads";
+    if (core_is_locked_out(core))
+        return "it is locked out, so this report omits other nodes and workloads";
     if (!core_synced(core) || core_is_behind(core))
         return "it is still catching up with its peers, so this report may be incomplete";
     return NULL;
@@ -127,9 +129,9 @@ void diagnose_membership(struct problem_scan *scan)
     const struct core *core = scan->api->host.core;
     struct core_stats stats;
     core_stats(core, &stats);
-    scan->is_minority = stats.holding;
+    scan->is_minority = stats.holding && !core_is_locked_out(core);
     CORE_MEMBERS_FOREACH (member, core)
-        if (!visit_member(scan, member))
+        if (core_is_locked_out(core) || !visit_member(scan, member))
             break;
     if (scan->is_paused)
         return;

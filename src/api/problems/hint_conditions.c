@@ -81,6 +81,8 @@ static const struct {
      "Install the version of {name} on the host in the message, or stop its agent."},
     {"IngressUnavailable", "Fix the error in the message. If a port is in use on {name}, free it "
                            "or change the agent's --http-port or --https-port."},
+    {"LockedOut", "Copy a new join token to /etc/shoal/token on {name}, and restart its agent with "
+                  "--join and --token-file /etc/shoal/token."},
     {"LogDiskFull",
      "Free space on the log disk of {name}, or change the agent's --log-dir or --log-file-size."},
     {"MemoryPressure", "Find the largest pods with `shoal top pods -A --sort-by memory`, and set "

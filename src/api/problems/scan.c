@@ -1,5 +1,6 @@
 /* Runs the stages of a scan in slices. Causes come before their consequences. */
 #include "src/api/problems/scan.h"
+#include "shoal/majority.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -97,7 +98,7 @@ static void run_stage(struct problem_scan *scan, const struct stage *stage)
     const struct core *core = scan->api->host.core;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!stage->works_without_objects &&
-        (core_is_in_safe_mode(core) || !core_has_synchronized(core)))
+        (core_is_in_safe_mode(core) || core_is_locked_out(core) || !core_has_synchronized(core)))
         return;
     if (stage->run != NULL) {
         stage->run(scan);

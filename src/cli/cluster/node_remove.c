@@ -63,6 +63,11 @@ static int plan_takeover(struct removal *removal, struct error *error)
         *error = failure;
         return -1;
     }
+    /* Anyone on the network can forge the evidence, so it must not prevent a takeover. */
+    if (field_true(plan, "lockedOut") && !cli_flag(removal->arguments, "node-is-off", false))
+        return error_set(error, ERROR_CONFLICT,
+                         "the other nodes are running, but this one has missed a key rotation; see "
+                         "`shoal status`");
     for (const char *name = field_text(plan, "mustBeOff"); *name != '\0';) {
         const size_t length = strcspn(name, " ");
         json_object_setn_new(removal->takeover, name, length, json_true());

@@ -325,7 +325,8 @@ bool strong_sees_majority(const struct core *core)
 
 static void report_voter_problems(struct core *core)
 {
-    bool is_lost = !core->config.safe_mode && swim_start_hold_over(core) && !has_majority(core, 0);
+    bool is_lost = !core->config.safe_mode && !core_is_locked_out(core) &&
+                   swim_start_hold_over(core) && !has_majority(core, 0);
     const char *key = is_lost ? control_leased_cronjob(core->store) : NULL;
     buf_auto_t message = BUF_INIT, lost = BUF_INIT;
     if (key != NULL)

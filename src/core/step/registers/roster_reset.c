@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "shoal/majority.h"
+#include "shoal/problems.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/registers/registers.h"
@@ -157,10 +158,17 @@ bool core_needs_takeover(const struct core *core, struct buf *names)
     return names->size_bytes > 0;
 }
 
+bool core_is_locked_out(const struct core *core)
+{
+    return core_problem(core, CORE_PROBLEM_LOCKED_OUT).message[0] != '\0';
+}
+
 void roster_reset_advise(const struct core *core, struct buf *message)
 {
     buf_auto_t names = BUF_INIT;
-    if (!core_needs_takeover(core, &names))
+    if (core_is_locked_out(core))
+        buf_append_text(message, ". This node needs a new token; see `shoal status`");
+    if (core_is_locked_out(core) || !core_needs_takeover(core, &names))
         return;
     /* Given one name, the command lists the others. */
     const size_t shown_bytes = names.size_bytes <= ADVISED_NAMES_BYTES_MAX
