@@ -54,6 +54,9 @@ case_a_deleted_application_is_restored_with_its_volume() {
     machine_exec m3 shoal delete deployment/diary
     expect_soon 60 "the volume is deleted" no_volumes
     machine_exec m3 shoal restore --backup latest deployment/diary pvc/diary --storage "$storage" --password-file "$MACHINES_DIR/shared/password"
+    expect_soon 10 "the warning" status_says m1 "off-site backups: they are off"
+    machine_exec m3 shoal backup disable
+    expect_no_match "the status" "they are off" "$(machine_exec m3 shoal status)"
     expect_soon 60 "the restored pod finds the data" diary_says 2
     expect_soon 20 "its node has noted the reclaim policy" _volume_is_discardable
     machine_exec m3 shoal delete deployment/diary pvc/diary

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/backup_entry.h"
 #include "model/object/volume.h"
 #include "shoal/backups.h"
 #include "shoal/volume_moves.h"
@@ -110,13 +111,37 @@ bool offsite_find_claim(struct api *api, const char *key,
 
 /* ---- Requests */
 
+void offsite_expect(struct api_request *request)
+{
+    pending_submit(request,
+                   &(struct core_request){.verb = CORE_APPLY,
+                                          .key = MODEL_BACKUP_EXPECTED_KEY,
+                                          .body = bytes_of_string("{}")},
+                   respond_success);
+}
+
+static void delete_key(struct api_request *request, const char *key,
+                       void (*done)(struct api_request *request))
+{
+    if (core_get(request->api->host.core, key) == NULL)
+        done(request);
+    else
+        pending_submit(
+            request, &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
+            done);
+}
+
+static void delete_settings(struct api_request *request)
+{
+    delete_key(request, MODEL_BACKUP_SETTINGS_KEY, respond_success);
+}
+
 void offsite_disable(struct api_request *request)
 {
     struct model_backup_plan plan;
-    const struct core_request core_request = {
-        .verb = CORE_DELETE, .key = MODEL_BACKUP_SETTINGS_KEY, .ack = CORE_ACK_SHOWN};
-    if (read_plan(request, &plan))
-        pending_submit(request, &core_request, respond_success);
+    if (core_get(request->api->host.core, MODEL_BACKUP_EXPECTED_KEY) != NULL ||
+        read_plan(request, &plan))
+        delete_key(request, MODEL_BACKUP_EXPECTED_KEY, delete_settings);
 }
 
 static void request_task(struct api_request *request, enum model_backup_task task)

@@ -7,6 +7,8 @@
 /* Responds with the settings, without the secret ones, and the state of each backup. */
 void offsite_status(struct api_request *request);
 void offsite_disable(struct api_request *request);
+/* Makes the lack of backups a problem, until they are disabled. */
+void offsite_expect(struct api_request *request);
 /* Ask all nodes for a backup or a verification. `offsite_status` shows the progress. */
 void offsite_request_run(struct api_request *request);
 void offsite_request_verify(struct api_request *request);

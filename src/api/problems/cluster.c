@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/object/backup_entry.h"
 #include "model/units/timestamp.h"
 #include "shoal/alerts.h"
 #include "shoal/majority.h"
@@ -262,6 +263,22 @@ static bool visit_quarantine(void *context, const struct core_quarantine *quaran
 void diagnose_quarantines(struct problem_scan *scan)
 {
     core_each_quarantine(scan->api->host.core, visit_quarantine, scan);
+}
+
+/* ---- Backups. Nodes report those that fail. */
+
+void diagnose_backups(struct problem_scan *scan)
+{
+    static const struct problem_type off = {"BackupsOff", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
+                                            HINT_BACKUPS_OFF};
+    const struct core *core = scan->api->host.core;
+    if (scan->namespace_name[0] == '\0' && core_get(core, MODEL_BACKUP_EXPECTED_KEY) != NULL &&
+        core_get(core, MODEL_BACKUP_SETTINGS_KEY) == NULL)
+        scan_add(scan, &(struct finding){
+                           .type = &off,
+                           .name = "backups",
+                           .label = "off-site backups",
+                           .message = "they are off, because a restore does not configure them"});
 }
 
 /* ---- The receivers of alerts */

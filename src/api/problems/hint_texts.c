@@ -47,6 +47,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                                  "run `shoal key retire`.",
     [HINT_PROVIDER_UNREACHABLE] = "Check that the node can reach the provider. An administrator "
                                   "can see the error with `shoal access provider`.",
+    [HINT_BACKUPS_OFF] = "Give the storage and its password to `shoal backup configure`. If this "
+                         "cluster needs no backups, run `shoal backup disable`.",
 
     /* Pods that are on a node */
     [HINT_POD_UNKNOWN] = "Read the pod's events with `shoal describe pod/{pod} -n {namespace}`.",

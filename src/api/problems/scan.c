@@ -36,6 +36,7 @@ static const struct stage {
     {.run = diagnose_quarantines, .works_without_objects = true},
     {.run = diagnose_membership, .works_without_objects = true},
     {.run = diagnose_nodes, .works_without_objects = true},
+    {.run = diagnose_backups},
     {.run = diagnose_receivers},
     {.run = diagnose_credentials},
     {.run = diagnose_rotation},

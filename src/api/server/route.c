@@ -105,6 +105,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_LOCAL_OWNER},
     {HTTP1_GET, "/shoal/v1/backups", offsite_status, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_DELETE, "/shoal/v1/backups", offsite_disable, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/backups/expect", offsite_expect, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/nodes/{name}/restore", entry_defer_node, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/operations/{name}", offsite_start_operation, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backups/placement", offsite_check_placement, NULL, RULE_OWNER},

@@ -273,6 +273,10 @@ static int restore_selected(struct volume_restore *restore, const json_t *lines,
     struct error error = ERROR_INIT;
     const bool has_entries =
         selects_everything(offsite) && field_find(lines, "type", MODEL_ENTRY_NODE) != NULL;
+    if (cli_value(offsite->arguments, "storage") != NULL &&
+        !cli_flag(offsite->arguments, "dry-run", false) &&
+        client_call_json(offsite->client, "POST", OFFSITE_PATH "/expect", NULL, NULL, &error) < 0)
+        return cli_fail(offsite->cli, &error);
     if (has_entries)
         entries_restore_nodes(offsite, lines, objects);
     else if (selects_everything(offsite))

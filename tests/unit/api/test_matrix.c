@@ -114,6 +114,7 @@ static const struct {
     {"GET /shoal/v1/backup", ""}, /* Local root only. */
     {"GET /shoal/v1/backups", CLUSTER},
     {"DELETE /shoal/v1/backups", OWNER},
+    {"POST /shoal/v1/backups/expect", OWNER},
     {"POST /shoal/v1/backups/nodes/{name}/restore", OWNER},
     {"POST /shoal/v1/backups/operations/{name}", OWNER},
     {"GET /shoal/v1/backups/placement", OWNER},

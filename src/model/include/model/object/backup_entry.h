@@ -37,6 +37,8 @@
 #define MODEL_BACKUP_NODE_PREFIX MODEL_BACKUP_PREFIX "node."
 /* A node that joins later than this does not take the labels. */
 #define MODEL_BACKUP_NODE_DAYS_MAX 30
+/* Exists from a restore from other storage until backups are disabled. */
+#define MODEL_BACKUP_EXPECTED_KEY MODEL_BACKUP_PREFIX "expected"
 
 /* Adds the saved labels and taints to `node`, except those that describe its host. Returns true if
  * it has changed the node. Keeps a label or taint that has another value, unless `overwrites`, and
