@@ -67,6 +67,7 @@
         COMMAND(image_save) \
         COMMAND(volume_list) \
         COMMAND(volume_adopt) \
+        COMMAND(volume_export) \
         COMMAND(volume_delete) \
         COMMAND(volume_move) \
         COMMAND(volume_failover) \

@@ -109,3 +109,56 @@ case_a_shortened_failover_delay_is_shown_and_applied() {
     expect_equal "the processes of the old pod" '' "$(container_pids m1)"
     discard_cluster
 }
+
+_diary_replicated_from_m1_to_m2() {
+    discard_cluster
+    machines_make "$1"
+    cluster_start "$1"
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    (($1 == 2)) || machine_exec m1 shoal cordon m3
+    apply_diary 's|replicas: "0"|replicas: "1", volume.kubernetes.io/selected-node: m1|'
+    expect_soon 60 "the first pod" diary_says 1
+    expect_soon 90 "the replica" has_replica_since m2 0
+    machine_exec m1 shoal exec deployment/diary -- sh -c 'echo late >/data/late; sync' </dev/null
+}
+
+case_two_of_three_nodes_are_removed_and_the_lost_writes_are_exported() {
+    local volume name
+    _diary_replicated_from_m1_to_m2 3
+    volume=$(diary_volume)
+    expect_soon_match 60 "three voters" '2 of 3 must' machine_exec m1 shoal lease list
+    machine_power_off m1
+    machine_power_off m3
+    expect_soon_match 30 "the advice" 'take over with `shoal node remove (m1 m3|m3 m1)`' machine_exec m2 shoal status
+    expect_soon 30 "both are dead" eval '[[ $(members_not_dead m2) == 1 ]]'
+    expect_fail 1 machine_exec m2 shoal node remove m1 --node-is-off
+    expect_match "the other name" 'shoal node remove (m1 m3|m3 m1)' "$output"
+    machine_exec m2 shoal node remove m1 m3 --node-is-off
+    expect_soon 60 "the pod on the replica" diary_says 2 m2
+
+    for name in m1 m3; do
+        machine_power_on "$name"
+        cluster_agent_start "$name"
+    done
+    cluster_await_members m2 3
+    expect_soon_match 60 "the note" 'Notes.*node m1: 1 orphaned volume keeps' machine_exec m2 shoal status
+    await 60 machine_exec m2 shoal status --check || fail "$(machine_exec m2 shoal status)"
+    expect_equal "the lost write" late "$(machine_exec m2 shoal volume export "$volume" | tar -xO data/late)"
+    machine_exec m2 shoal volume delete "$volume"
+    expect_soon 60 "the note ends" eval '! status_says m2 "orphaned volume keeps"'
+    discard_cluster
+}
+
+case_a_reinstalled_voter_keeps_its_volume_when_its_old_identity_is_removed() {
+    _diary_replicated_from_m1_to_m2 2
+    machine_power_off m1
+    rm -- "$(data_of m1)/state.mdb"
+    machine_power_on m1
+    cluster_share_token m2
+    machine_agent_start m1 --join "$(machine_address m2)" --token-file /etc/shoal/token
+    cluster_await_agent m1
+    expect_soon_match 30 "the advice" 'take over with `shoal node remove m1`' machine_exec m1 shoal status
+    expect_match "the summary" "m1 still has its data" "$(machine_exec m1 shoal node remove m1 --node-is-off)"
+    expect_soon_equal 60 "the last write" late machine_exec m1 shoal exec deployment/diary -- cat /data/late
+    discard_cluster
+}

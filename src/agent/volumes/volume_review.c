@@ -66,7 +66,7 @@ struct review {
     struct recovery recoveries[RECOVERIES_MAX];
     struct replica_orphan newer[NEWER_ORPHANS_MAX];
     char newer_keys[NEWER_ORPHANS_MAX][VOLUME_PVC_BYTES_MAX];
-    size_t recoveries_count, newer_count, orphans_count, missing_count;
+    size_t recoveries_count, newer_count, orphans_count, formers_count, missing_count;
     char missing[MODEL_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
     struct error error;
 };
@@ -166,7 +166,9 @@ static bool review_volume(void *context, const char *name, struct bytes about)
                                                                     : "";
         (void)act(review, &inquiry);
         review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
-        review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED;
+        const bool is_former = volume_is_former(&inquiry.manifest, &inquiry.facts);
+        review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED && !is_former;
+        review->formers_count += inquiry.verdict.state == VOLUME_ORPHANED && is_former;
         json_object_set_new(review->results, name,
                             json_pack("{s:s, s:s, s:s, s:b}", "state",
                                       volume_state_name(inquiry.verdict.state), "reason",
@@ -317,6 +319,12 @@ static void report(struct agent *agent, const struct review *review)
                     "%zu orphaned volume%s kept on the disk; `shoal volume list -A` shows why. "
                     "Before `shoal volume adopt`, check that the PVC has no newer data",
                     review->orphans_count, review->orphans_count == 1 ? " is" : "s are");
+    buf_auto_t formers = BUF_INIT;
+    if (review->formers_count > 0)
+        buf_printf(&formers,
+                   "%zu orphaned volume%s the data from before a failover, move or restore; see "
+                   "`shoal volume export` and `shoal volume delete`",
+                   review->formers_count, review->formers_count == 1 ? " keeps" : "s keep");
     if (review->missing_count > 1)
         TEXT_FORMAT(more, " and %zu more", review->missing_count - 1);
     if (review->missing_count > 0)
@@ -326,6 +334,7 @@ static void report(struct agent *agent, const struct review *review)
                     "pods to start empty",
                     short_name(review->missing), more);
     agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
+    agent_problem(agent, "FormerVolumes", PROBLEM_WARNING, buf_text(&formers));
     predecessor_publish(agent, review->lost);
     agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
     if (review->recoveries_count == 0)

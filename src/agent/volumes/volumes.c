@@ -52,6 +52,7 @@ const struct api_host_volumes host_volumes = {
     .open = volume_send_open,
     .open_delta = transfer_send_delta,
     .open_index = transfer_send_index,
+    .open_archive = volume_send_archive,
     .read = volume_stream_read,
     .close = volume_stream_close,
     .copied_bytes = replica_tasks_copied_bytes,

@@ -169,6 +169,7 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
                                           "VolumeMoveStuck",
                                           "VolumeRecovery",
                                           "VoteSuspended",
+                                          "FormerVolumes",
                                           NULL};
     buf_auto_t message = BUF_INIT;
     if (detail.size_bytes == 0)
@@ -202,9 +203,11 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
         TEXT_FORMAT(reason, "%.*s", (int)problem->reason.size_bytes,
                     (const char *)problem->reason.data);
         const enum hint hint = hint_of_condition(reason); /* A newer agent has more reasons. */
-        const struct problem_type type = {
+        struct problem_type type = {
             reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,
             HOLD_SHORT_S, hint != HINT_NONE ? hint : HINT_UNKNOWN_CONDITION};
+        if (string_equal(reason, "FormerVolumes")) /* The user may keep them for good. */
+            type = (struct problem_type){reason, PROBLEM_SEVERITY_NOTE, 0, hint};
         add_condition(scan, node, &type, "", problem->message);
     }
 }

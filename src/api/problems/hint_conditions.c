@@ -77,6 +77,9 @@ static const struct {
     {"FloatingAddressUnavailable",
      "Check that {name} is on the address's subnet, and that no other host uses the address. "
      "`shoal get addresspools` lists the pools."},
+    {"FormerVolumes",
+     "Find the volumes with `shoal volume list -A`. Export the files that you need, "
+     "and delete the volumes to free the space."},
     {"IncompatiblePeer",
      "Install the version of {name} on the host in the message, or stop its agent."},
     {"IngressUnavailable", "Fix the error in the message. If a port is in use on {name}, free it "

@@ -160,6 +160,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/archive", volumes_archive, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/volumes/failover", volumes_failover_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/volumes/failover", volumes_failover, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/volumes/here", volumes_list, NULL, RULE_CLUSTER_VIEWER_OR_NODE},

@@ -3,7 +3,8 @@
  *
  * - GET /data?claim=KEY&to=NODE&revision=N streams a whole volume that is moving to that node.
  * - GET /delta?claim=KEY&to=NODE&revision=N&source=S&base=DIGEST&indexed=0|1&maxAgeMs=N&keepMs=N
- * - GET /index?volume=NAME describes this node's replica, for the node that computes its delta. */
+ * - GET /index?volume=NAME describes this node's replica, for the node that computes its delta.
+ * - GET /archive?node=NAME&volume=NAME sends the files to an administrator, as a tar archive. */
 #include "src/api/volumes/data.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 
 #include "api/host/volumes.h"
 #include "base/text.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/request/outflow.h"
 
 const char *api_volume_source_name(enum api_volume_source source)
@@ -97,4 +99,21 @@ void volumes_index(struct api_request *request)
     (void)host->volumes->open_index(host->context, volume, outflow_on_more, request, &handle,
                                     &error);
     begin_response(request, handle, &error);
+}
+
+void volumes_archive(struct api_request *request)
+{
+    const struct api_host *host = &request->api->host;
+    struct error error = ERROR_INIT;
+    void *handle = NULL;
+    uint64_t node = 0;
+    if (nodes_count_named(request->api, text_of(request, "node"), true, &node) == 0) {
+        respond_error(request, ERROR_NOT_FOUND, "the volume's node is down or does not exist");
+    } else if (node != relay_self(request->api)) {
+        relay(request, node, "the volume's node");
+    } else {
+        (void)host->volumes->open_archive(host->context, text_of(request, "volume"),
+                                          outflow_on_more, request, &handle, &error);
+        begin_response(request, handle, &error);
+    }
 }

@@ -7,5 +7,6 @@
 void volumes_data(struct api_request *request);
 void volumes_delta(struct api_request *request);
 void volumes_index(struct api_request *request);
+void volumes_archive(struct api_request *request);
 
 #endif

@@ -1,4 +1,5 @@
-/* shoal volume adopt and delete: manage orphaned volumes. */
+/* shoal volume adopt, export and delete: manage orphaned volumes. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -174,6 +175,57 @@ const struct cli_command command_volume_adopt = {
     .run = run_adopt,
 };
 
+/* ---- Export */
+
+static bool write_data(void *file, struct bytes data)
+{
+    return fwrite(data.data, 1, data.size_bytes, file) == data.size_bytes;
+}
+
+static int export_orphan(const struct adoption *adoption, FILE *out, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    percent_append(&path, "/shoal/v1/volumes/archive?node=", field_text(adoption->orphan, "node"));
+    percent_append(&path, "&volume=", field_text(adoption->orphan, "volume"));
+    if (client_follow(adoption->client, buf_text(&path), write_data, out, error) < 0)
+        return -1;
+    return fflush(out) != 0 || ferror(out) != 0
+               ? error_set_errno(error, errno, "cannot write the archive")
+               : 0;
+}
+
+static const struct cli_option orphan_options[] = {NODE_OPTION, {.name = NULL}};
+
+static int run_export(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct adoption adoption = {.orphan = NULL};
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one volume");
+    if (cli->io.out_terminal)
+        return cli_usage_error(cli, arguments, "redirect the archive to a file or to tar");
+    bool exported = cli_connect(cli, arguments, &adoption.client, &error) == 0 &&
+                    find_orphan(&adoption, cli_operand(arguments, 0), cli_value(arguments, "node"),
+                                &error) == 0 &&
+                    export_orphan(&adoption, cli->io.out, &error) == 0;
+    json_decref(adoption.orphan);
+    return exported ? CLI_OK : cli_fail(cli, &error);
+}
+
+const struct cli_command command_volume_export = {
+    .name = "volume export",
+    .synopsis = "VOLUME",
+    .summary = "Write the files of an orphaned volume as a tar archive",
+    .description =
+        "Use it to read the writes that a failover has lost. The archive goes to standard output,\n"
+        "and has the files in the directory \"data\". The volume is not changed.",
+    .examples = "shoal volume export pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 | tar -x",
+    .options = orphan_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_export,
+};
+
 /* ---- Delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
 
 static int discard(struct adoption *adoption, struct error *error)
@@ -194,8 +246,6 @@ static int discard(struct adoption *adoption, struct error *error)
                             adoption->claim);
     return 0;
 }
-
-static const struct cli_option delete_options[] = {NODE_OPTION, {.name = NULL}};
 
 static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
 {
@@ -224,7 +274,7 @@ const struct cli_command command_volume_delete = {
     .description = "The node keeps the data in its trash for a day. To delete a volume that is\n"
                    "bound, delete its PVC.",
     .examples = "shoal volume delete pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 --node m2",
-    .options = delete_options,
+    .options = orphan_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_delete,

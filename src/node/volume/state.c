@@ -171,6 +171,12 @@ bool volume_may_demote(const struct volume_manifest *manifest, const struct volu
            !is_ahead_of_binding(manifest, facts) && !facts->in_use && !facts->has_snapshots;
 }
 
+bool volume_is_former(const struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    return manifest->stale && manifest->loss == VOLUME_NOT_LOST &&
+           volume_manifest_has_node(manifest, facts->self) && !is_ahead_of_binding(manifest, facts);
+}
+
 const char *volume_state_name(enum volume_state state)
 {
     static const char *const names[] = {

@@ -169,6 +169,7 @@ static const struct {
     {"GET /shoal/v1/usage", CLUSTER "p"},
     {"GET /shoal/v1/volumes", CLUSTER},
     {"POST /shoal/v1/volumes/adopt", OWNER},
+    {"GET /shoal/v1/volumes/archive", OWNER},
     {"GET /shoal/v1/volumes/failover", OWNER},
     {"POST /shoal/v1/volumes/failover", OWNER},
     {"GET /shoal/v1/volumes/snapshots", CLUSTER}, /* Without a namespace parameter. */

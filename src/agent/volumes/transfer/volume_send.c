@@ -13,6 +13,7 @@
 #include "src/agent/volumes/pvc.h"
 #include "src/agent/volumes/transfer/volume_stream.h"
 #include "src/agent/volumes/volume_reservation.h"
+#include "tar/tarball.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
 
@@ -90,6 +91,37 @@ int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t rev
     if (volume_send_check(agent, claim, to, revision, &packing.binding, error) < 0)
         return -1;
     return volume_stream_open(agent, &producer, mem_dup(&packing, sizeof(packing)), on_more, user,
+                              ret_stream, error);
+}
+
+/* ---- Exporting the files */
+
+/* Leaves nothing out. With a filter, an archive that lacks a file has no end marker. */
+static bool excludes_nothing(void *user, const char *path, bool is_directory)
+{
+    return false;
+}
+
+static void log_skipped(void *user, const char *text)
+{
+    agent_warn("exporting a volume: %s", text);
+}
+
+static int pack_archive(void *path, int out_fd, const atomic_bool *cancelled, struct error *error)
+{
+    return tarball_pack_all(out_fd, path, excludes_nothing,
+                            &(struct tarball_notes){.warn = log_skipped}, error);
+}
+
+int volume_send_archive(void *context, const char *volume, void (*on_more)(void *user), void *user,
+                        void **ret_stream, struct error *error)
+{
+    static const struct volume_producer producer = {.run = pack_archive, .free = mem_free};
+    struct agent *agent = context;
+    buf_auto_t path = BUF_INIT;
+    if (!volume_find(agent->options->data_dir, volume, &path))
+        return error_set(error, ERROR_NOT_FOUND, "node %s has no such volume", agent->name);
+    return volume_stream_open(agent, &producer, mem_strdup(buf_text(&path)), on_more, user,
                               ret_stream, error);
 }
 

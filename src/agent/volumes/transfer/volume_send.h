@@ -14,6 +14,8 @@ int volume_send_check(struct agent *agent, const char *claim_key, uint64_t movin
 int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t revision,
                      void (*on_more)(void *user), void *user, void **ret_stream,
                      struct error *error);
+int volume_send_archive(void *context, const char *volume, void (*on_more)(void *user), void *user,
+                        void **ret_stream, struct error *error);
 
 /* Returns true if another node has a verified copy of the volume's current data, as shown by the
  * volume's receipt (volume/receipt.h) and binding. O(bindings) if there is a receipt. */

@@ -66,6 +66,29 @@ static const struct example {
     {"an old manifest on another node", {.pvc = "c"}, BOUND(.node = FORMER, GONE), VOLUME_ORPHANED},
 };
 
+static const struct {
+    struct volume_manifest manifest;
+    struct volume_facts facts;
+    bool is_former;
+} formers[] = {
+    {MINE(), BOUND(.node = OTHER), true},
+    {MINE(.stale = true), DELETED(.pv.deleted_version = 7), true},
+    {MINE(.history.revision = 2), BOUND(.node = OTHER, .history.revision = 1), false},
+    {MINE(.stale = true), {.in_use = false}, false},
+    {MINE(.retain = true), DELETED(.pv.deleted_version = 7), false},
+    {FOUND(), BOUND(.node = FORMER, .presence = VOLUME_NODE_UP), false},
+};
+
+START_TEST(an_orphan_needs_no_decision_only_if_it_was_replaced)
+{
+    struct volume_manifest manifest = formers[_i].manifest;
+    struct volume_facts facts = formers[_i].facts;
+    facts.self = SELF;
+    ck_assert_int_eq(volume_assess(&manifest, &facts).state, VOLUME_ORPHANED);
+    ck_assert_int_eq(volume_is_former(&manifest, &facts), formers[_i].is_former);
+}
+END_TEST
+
 START_TEST(examples_have_their_states)
 {
     struct example example = examples[_i];
@@ -250,6 +273,8 @@ int main(void)
     Suite *suite = suite_create("node/volume/state");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 50);
+    tcase_add_loop_test(tcase, an_orphan_needs_no_decision_only_if_it_was_replaced, 0,
+                        (int)ARRAY_LENGTH(formers));
     tcase_add_loop_test(tcase, examples_have_their_states, 0, ARRAY_LENGTH(examples));
     tcase_add_test(tcase, only_an_edit_undoes_retain);
     tcase_add_test(tcase, only_the_last_copy_is_ahead_of_a_restored_binding);

@@ -47,6 +47,9 @@ struct api_host_volumes {
                       struct error *error);
     int (*open_index)(void *context, const char *volume, void (*on_more)(void *user), void *user,
                       void **ret_volume, struct error *error);
+    /* Like `open`, for a tar archive of the files of a volume on this node. */
+    int (*open_archive)(void *context, const char *volume, void (*on_more)(void *user), void *user,
+                        void **ret_volume, struct error *error);
     int (*read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *volume);

@@ -70,6 +70,9 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
 /* Returns true if this was the PVC's volume until another node took over, and only its files are
  * worth keeping. The manifest must have been assessed. */
 bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts);
+/* Returns true if this was the PVC's volume on this node, until other data replaced it in a way
+ * that the cluster has recorded. No decision is pending. The manifest must have been assessed. */
+bool volume_is_former(const struct volume_manifest *manifest, const struct volume_facts *facts);
 /* The part of `volume_assess` that updates `released` and `loss`. It also applies to a replica. */
 void volume_note_loss(struct volume_manifest *manifest, const struct volume_facts *facts);
 /* Returns a name such as "Bound" or "Orphaned". */
