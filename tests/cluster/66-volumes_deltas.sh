@@ -91,3 +91,31 @@ case_a_move_starts_from_a_replica_and_repairs_it() {
 _pages_replica_node() {
     machine_exec m1 shoal get pvc pages -o json | jq -er '.status.shoal.replication.replicas[]? | select(.instantMs > 0) | .node'
 }
+
+case_a_volume_moves_off_a_node_that_cannot_write_its_state() {
+    local -i i=0
+    discard_cluster
+    machines_make 3
+    machine_exec m3 mount -t tmpfs -o size=64m tmpfs /var/lib/shoal
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal cordon m1
+    apply_diary 's|replicas: "0"|replicas: "1", shoal.dev/failover: automatic, volume.kubernetes.io/selected-node: m3|'
+    expect_soon 60 "the first pod" diary_says 1
+    expect_soon_match 60 "three voters" '2 of 3 must' machine_exec m1 shoal lease list
+    expect_soon 60 "the replica" has_replica_since m2 0
+    expect_soon 60 "the lease" status_says m1 automatic
+    machine_exec m3 sh -c 'cat /dev/zero >/var/lib/shoal/filler' 2>/dev/null || true
+    machine_exec m1 sh -c 'head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value'
+    until status_says m1 "the state cannot be written"; do
+        ((++i < 40)) || fail "m3 still writes its state"
+        machine_exec m1 shoal create configmap "large-$i" --from-file /tmp/value >/dev/null
+        machine_exec m3 sh -c 'cat /dev/zero >>/var/lib/shoal/filler' 2>/dev/null || true
+    done
+    expect_fail 1 machine_exec m3 shoal volume move diary m2
+    expect_match "the advice" "try another node" "$output"
+    machine_exec m1 shoal volume move diary m2 --timeout 20s
+    expect_soon 30 "the pod has its data" diary_says 2
+    expect_equal "its node" m2 "$(diary_node)"
+    discard_cluster
+}

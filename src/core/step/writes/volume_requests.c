@@ -12,7 +12,8 @@ void volume_requests_take(struct core *core, const struct core_request *request)
 }
 
 /* A node that has the binding late is harmless: until then it neither sends the volume's data nor
- * starts a pod with it. The wait only lets the client's next request go to any node. */
+ * starts a pod with it. The wait only lets the client's next request go to any node. The
+ * voters have decided it, so it need not be on the peers' disks, one of which may be full. */
 static void acknowledge_binding(void *context, uint64_t request, const char *key,
                                 struct bytes payload)
 {
@@ -24,8 +25,10 @@ static void acknowledge_binding(void *context, uint64_t request, const char *key
     }
     buf_append(&reply, payload.data, payload.size_bytes);
     store_put_current(core->store, key, &record);
-    acks_add(core, &(struct core_request){.id = request, .ack = CORE_ACK_SHOWN}, &reply, &record,
-             false);
+    acks_add(core,
+             &(struct core_request){
+                 .id = request, .ack = CORE_ACK_SHOWN, .commit = CORE_COMMIT_COORDINATED},
+             &reply, &record, false);
     buf_fini(&record);
 }
 
