@@ -107,9 +107,10 @@ def append_tokens(history, socket):
 
 
 def race_for_names(history, socket):
-    token = str(history.sockets.index(socket))
+    token, race = str(history.sockets.index(socket)), 0
     while not history.stopping.wait(RACE_S - time.time() % RACE_S):
-        history.write(socket, "POST", history.url, config_map(f"race-{round(time.time() / RACE_S)}", token), token)
+        race = max(race + 1, round(time.time() / RACE_S))  # After a late wakeup, a client must not race with itself.
+        history.write(socket, "POST", history.url, config_map(f"race-{race}", token), token)
 
 
 def create_and_delete(history):
