@@ -157,20 +157,13 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
                                                NULL};
     /* The reasons whose messages name commands, and quote only validated names. Any other may quote
      * a container, such as the output of a snapshot's hook. */
-    static const char *const trusted[] = {"MemoryPressure",
-                                          "NoMajority",
-                                          "NotSynchronized",
-                                          "ObjectsSetAside",
-                                          "OrphanedVolumes",
-                                          "PodDNSUnavailable",
-                                          "PodsUnreachable",
-                                          "PodTrafficBlocked",
-                                          "VolumeMissing",
-                                          "VolumeMoveStuck",
-                                          "VolumeRecovery",
-                                          "VoteSuspended",
-                                          "FormerVolumes",
-                                          NULL};
+    static const char *const trusted[] = {"MemoryPressure",  "NoMajority",
+                                          "NotSynchronized", "ObjectsSetAside",
+                                          "OrphanedVolumes", "PodDNSUnavailable",
+                                          "PodsUnreachable", "PodTrafficBlocked",
+                                          "VolumeMissing",   "VolumeMoveStuck",
+                                          "VolumeRecovery",  "VoteSuspended",
+                                          "FormerVolumes",   NULL};
     buf_auto_t message = BUF_INIT;
     if (detail.size_bytes == 0)
         return;
