@@ -13,6 +13,9 @@
 /* The time to detect a death and start a spare, and the same for a pod that has waited. */
 #define SPARE_MS   6000
 #define REPLACE_MS 10000
+/* A node that has just refuted accusations must fail up to three more probes, which can take two,
+ * three and four periods (proto/gossip.md 4.7 and 4.8). */
+#define FLAPPED_MS 4500
 /* A workload may back off if a node dies this soon after starting one of its pods. */
 #define BLAMED_MS 60000
 #define POLL_MS   250
@@ -206,11 +209,12 @@ static struct healing_time healing_time_of(const struct sim *sim, const struct b
         return (struct healing_time){0, 0};
     /* These also wait for other pods to terminate. */
     const bool lingers = sim->options.linger && (app->role == BLIP_MODEL || app->role == BLIP_GANG);
-    const uint64_t replace_ms = REPLACE_MS + (lingers ? SIM_LINGER_MS_MAX : 0);
+    const uint64_t flapped_ms = sim->blips->has_flapped ? FLAPPED_MS : 0;
+    const uint64_t replace_ms = REPLACE_MS + flapped_ms + (lingers ? SIM_LINGER_MS_MAX : 0);
     if (set_ms > 0)
         return (struct healing_time){set_ms * 3 / 4, set_ms + replace_ms};
     if (app->role == BLIP_WEB)
-        return (struct healing_time){0, SPARE_MS};
+        return (struct healing_time){0, SPARE_MS + flapped_ms};
     const bool is_short = app->has_volume || app->role == BLIP_MODEL;
     return (struct healing_time){BLIP_SHORT_MS,
                                  (is_short ? WAIT_MS_MIN : BLIP_OLD_MS) + replace_ms};

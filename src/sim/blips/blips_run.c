@@ -117,7 +117,9 @@ static void play_short_blips(struct sim *sim)
     while (blips_draw(sim, 0, 2) > 0 && blips_settle(sim, blips_draw(sim, 100, 8000)));
     if (blips_draw(sim, 0, 2) == 0 && blips_settle(sim, AFTERMATH_MS)) {
         blips_protect(sim, UINT64_MAX);
+        sim->blips->has_flapped = true;
         play_death(sim);
+        sim->blips->has_flapped = false;
     }
 }
 
