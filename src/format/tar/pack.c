@@ -20,6 +20,7 @@ struct packer {
     struct tar_writer *writer;
     const struct tarball_notes *notes;
     tarball_filter *excludes; /* NULL for tarball_pack(). */
+    mode_t dropped_mode_bits;
     struct error *error;
     unsigned missed_count;
     DIR *open[TARBALL_DEPTH_MAX]; /* From the root to the current directory. */
@@ -50,7 +51,7 @@ static int put_header(struct packer *packer, enum tar_type type, const struct st
         .type = type,
         .path = packer->path,
         .link = link,
-        .mode = stat->st_mode,
+        .mode = stat->st_mode & ~packer->dropped_mode_bits,
         .mtime_s = stat->st_mtime <= MTIME_S_MAX ? stat->st_mtime : 0,
         .size_bytes = type == TAR_FILE ? (uint64_t)stat->st_size : 0,
     };
@@ -177,8 +178,9 @@ static void name_of(const char *path, char name[static TAR_PATH_BYTES_MAX])
         snprintf(name, TAR_PATH_BYTES_MAX, ".");
 }
 
-int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
-                     const struct tarball_notes *notes, struct error *error)
+static int pack_tree(int out_fd, const char *path, tarball_filter *excludes,
+                     mode_t dropped_mode_bits, const struct tarball_notes *notes,
+                     struct error *error)
 {
     struct stat stat;
     if (access(path, R_OK) < 0 || lstat(path, &stat) < 0)
@@ -187,6 +189,7 @@ int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
     packer->writer = tar_writer_new(tar_sink_fd, &out_fd);
     packer->notes = notes;
     packer->excludes = excludes;
+    packer->dropped_mode_bits = dropped_mode_bits;
     packer->error = error;
     name_of(path, packer->path);
     int result = pack_opened(packer, AT_FDCWD, path, 0);
@@ -206,5 +209,22 @@ int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
 int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
                  struct error *error)
 {
-    return tarball_pack_all(out_fd, path, NULL, notes, error);
+    return pack_tree(out_fd, path, NULL, 0, notes, error);
+}
+
+int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
+                     const struct tarball_notes *notes, struct error *error)
+{
+    return pack_tree(out_fd, path, excludes, 0, notes, error);
+}
+
+static bool excludes_nothing(void *user, const char *path, bool is_directory)
+{
+    return false;
+}
+
+int tarball_pack_foreign(int out_fd, const char *path, const struct tarball_notes *notes,
+                         struct error *error)
+{
+    return pack_tree(out_fd, path, excludes_nothing, S_ISUID | S_ISGID, notes, error);
 }

@@ -96,12 +96,6 @@ int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t rev
 
 /* ---- Exporting the files */
 
-/* Leaves nothing out. With a filter, an archive that lacks a file has no end marker. */
-static bool excludes_nothing(void *user, const char *path, bool is_directory)
-{
-    return false;
-}
-
 static void log_skipped(void *user, const char *text)
 {
     agent_warn("exporting a volume: %s", text);
@@ -109,8 +103,7 @@ static void log_skipped(void *user, const char *text)
 
 static int pack_archive(void *path, int out_fd, const atomic_bool *cancelled, struct error *error)
 {
-    return tarball_pack_all(out_fd, path, excludes_nothing,
-                            &(struct tarball_notes){.warn = log_skipped}, error);
+    return tarball_pack_foreign(out_fd, path, &(struct tarball_notes){.warn = log_skipped}, error);
 }
 
 int volume_send_archive(void *context, const char *volume, void (*on_more)(void *user), void *user,

@@ -276,6 +276,20 @@ START_TEST(a_filtered_tree_arrives_completely_or_fails)
 }
 END_TEST
 
+START_TEST(a_foreign_file_does_not_get_the_rights_of_the_unpacking_user)
+{
+    struct error error = ERROR_INIT;
+    const struct tarball_target target = {.path = "to", .all_mode_bits = true};
+    shell("mkdir from && touch from/x && chmod 6751 from/x");
+    const int fd = new_stream();
+    ck_assert_int_eq(tarball_pack_foreign(fd, "from", &notes, &error), 0);
+    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(tarball_unpack(fd, &target, &notes, &error), 0);
+    close(fd);
+    shell("test $(stat -c %a to/x) = 751");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("format/tar/copy");
@@ -290,6 +304,7 @@ int main(void)
     tcase_add_test(tcase, write_errors_are_reported);
     tcase_add_test(tcase, no_entry_escapes_the_destination);
     tcase_add_test(tcase, a_filtered_tree_arrives_completely_or_fails);
+    tcase_add_test(tcase, a_foreign_file_does_not_get_the_rights_of_the_unpacking_user);
     tcase_add_test(tcase, a_broken_stream_is_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

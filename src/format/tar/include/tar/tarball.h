@@ -31,6 +31,10 @@ typedef bool tarball_filter(void *user, const char *path, bool is_directory);
  * stream has no end marker, so that unpacking it fails too. */
 int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
                      const struct tarball_notes *notes, struct error *error);
+/* Like tarball_pack_all(), for a tree whose files have other owners. Drops the setuid and setgid
+ * bits, which would give those files the rights of the user who unpacks them. */
+int tarball_pack_foreign(int out_fd, const char *path, const struct tarball_notes *notes,
+                         struct error *error);
 
 struct tarball_target {
     const char *path; /* Missing parent directories are created. */
