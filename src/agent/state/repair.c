@@ -141,6 +141,42 @@ static bool restore_lost_meta(void *context, struct bytes key, struct bytes copy
     return true;
 }
 
+/* ---- Peers */
+
+struct census {
+    struct disk *disk;
+    size_t members_count;
+};
+
+/* Leaves out the nodes that have left or were removed, whose records are kept for a while. */
+static bool count_current_member(void *context, struct bytes key, struct bytes value)
+{
+    struct census *census = context;
+    char removal_key[CORE_REMOVAL_KEY_BYTES];
+    buf_auto_t record = BUF_INIT;
+    struct wire_member member;
+    struct wire_object removal;
+    struct wire_arena arena;
+    wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX + 1);
+    const bool is_gone = wire_member_decode(value, &arena, &member) == WIRE_OK &&
+                         (member.status == WIRE_MEMBER_STATUS_LEFT ||
+                          (disk_get(census->disk, DISK_OBJECTS,
+                                    bytes_of_string(core_removal_key(member.node, removal_key)),
+                                    &record, &ERROR_INIT) == 0 &&
+                           wire_object_decode(bytes_of_buf(&record), &arena, &removal) == WIRE_OK &&
+                           !removal.deleted));
+    wire_arena_fini(&arena);
+    census->members_count += !is_gone;
+    return true;
+}
+
+static bool lists_peers(struct disk *disk)
+{
+    struct census census = {.disk = disk};
+    return disk_each(disk, DISK_MEMBERS, count_current_member, &census, &ERROR_INIT) < 0 ||
+           census.members_count > 1;
+}
+
 /* ---- The repair */
 
 static bool has_meta(struct disk *disk, const char *key)
@@ -303,7 +339,7 @@ int repair_state(const char *data_dir, bool has_peers, bool accepts_loss, struct
     if (result < 0)
         return -1;
     const bool is_damaged = disk_needs_repair(disk);
-    has_peers = has_peers || disk_count(disk, DISK_MEMBERS) > 1;
+    has_peers = has_peers || lists_peers(disk);
     if (is_damaged)
         result = repair_salvaged(disk, data_dir, has_peers, accepts_loss, ret_report, error);
     disk_close(disk);

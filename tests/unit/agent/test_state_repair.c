@@ -212,6 +212,41 @@ START_TEST(a_single_node_waits_for_what_may_be_the_parameters_of_a_policy)
 }
 END_TEST
 
+enum { PEER_IS_DOWN, PEER_HAS_LEFT, PEER_IS_REMOVED, PEER_HAS_REJOINED, PEER_STATES_COUNT };
+
+START_TEST(a_former_node_is_no_peer)
+{
+    char key[CORE_REMOVAL_KEY_BYTES];
+    buf_auto_t member = BUF_INIT, removal = BUF_INIT;
+    const struct bytes removal_key = bytes_of_string(core_removal_key(2, key));
+    wire_member_encode(&(struct wire_member){.node = 2,
+                                             .generation = 1,
+                                             .address = {.port = 7600},
+                                             .name = text_bytes("m2"),
+                                             .status = _i == PEER_HAS_LEFT
+                                                           ? WIRE_MEMBER_STATUS_LEFT
+                                                           : WIRE_MEMBER_STATUS_ALIVE},
+                       &member);
+    wire_object_encode(&(struct wire_object){.key = removal_key,
+                                             .version = {.hlc = 1, .node = 1},
+                                             .generation = 1,
+                                             .deleted = _i == PEER_HAS_REJOINED},
+                       &removal);
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    put_text(batch, DISK_META, "lost/objects", "\n  objects: configmaps/shop/a");
+    put_text(batch, DISK_MEMBERS, "1", "this node");
+    disk_batch_put(batch, DISK_MEMBERS, text_bytes("2"), bytes_of_buf(&member));
+    if (_i >= PEER_IS_REMOVED)
+        disk_batch_put(batch, DISK_OBJECTS, removal_key, bytes_of_buf(&removal));
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    disk_batch_free(batch);
+    disk_close(disk);
+    const bool is_alone = _i == PEER_HAS_LEFT || _i == PEER_IS_REMOVED;
+    ck_assert_int_eq(repair(false, is_alone ? "no other node has" : "from its peers"), 0);
+}
+END_TEST
+
 START_TEST(a_lost_key_is_restored_from_its_copy)
 {
     add(DISK_COPIES, "node-seed", "");
@@ -316,6 +351,7 @@ int main(void)
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
     tcase_add_loop_test(cases, a_single_node_waits_for_what_may_be_the_parameters_of_a_policy, 0,
                         2);
+    tcase_add_loop_test(cases, a_former_node_is_no_peer, 0, PEER_STATES_COUNT);
     tcase_add_loop_test(cases, a_lost_key_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_test(cases, a_version_without_its_body_does_not_become_the_newest);
