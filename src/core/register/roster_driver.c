@@ -127,7 +127,10 @@ void roster_bootstrap(struct registers *registers)
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
     while (roster.origin == 0)
         roster.origin = prng_next(&registers->prng);
-    records_erase(registers, false); /* Only a disk that has lost its roster has any. */
+    /* A disk that has lost its roster still has records, and a floor from a later epoch. */
+    records_erase(registers, false);
+    if (registers->floor != 0)
+        records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);
 }
 
@@ -136,6 +139,8 @@ void roster_reset(struct registers *registers)
     struct register_roster roster = registers->roster;
     if (roster.epoch == 0) {
         roster_bootstrap(registers);
+        if (registers->has_lost_votes)
+            resume_voting(registers);
         return;
     }
     roster.epoch += ROSTER_RESET_EPOCHS + registers->config.node % RESET_SPREAD_EPOCHS;

@@ -63,12 +63,17 @@ bool majority_is_lost(const struct core *core)
     return !are_most_voters_live(core) || core->commits->majority.waited_ms > LOST_MS;
 }
 
-/* A node that has no roster yet cannot tell. Safe mode is for deleting an object that keeps the
- * other agents from running. */
+/* A new node has no roster yet, but a damaged one may have lost the roster of its peers. */
+static bool has_had_voters(const struct core *core)
+{
+    return registers_roster(core->registers)->epoch != 0 ||
+           (registers_has_lost_votes(core->registers) && member_count(core->members) > 1);
+}
+
+/* Safe mode is for deleting an object that keeps the other agents from running. */
 bool majority_rejects_writes(const struct core *core)
 {
-    return registers_roster(core->registers)->epoch != 0 && !core->config.safe_mode &&
-           majority_is_lost(core);
+    return has_had_voters(core) && !core->config.safe_mode && majority_is_lost(core);
 }
 
 bool core_sees_majority(const struct core *core)
