@@ -13,6 +13,9 @@
 
 /* With all voters up, a node is back to normal within a few seconds. */
 #define ABSTENTION_REPORT_MS 10000
+#define ABSTAINS                                                                                   \
+    "this node's state file was damaged, so it does not vote until most other voters have "        \
+    "responded. "
 
 bool core_awaits_lost_objects(const struct core *core)
 {
@@ -65,6 +68,17 @@ static bool has_objects_of_enough_voters(const struct core *core)
     return count >= min_u64(roster->voters_count / 2 + 1, roster->voters_count - 1);
 }
 
+/* Accepting the loss does not replace the votes of one of several voters. */
+static const char *abstention_message(const struct core *core)
+{
+    if (registers_has_lost_votes(core->registers) &&
+        registers_roster(core->registers)->voters_count > 1)
+        return ABSTAINS "If they are gone or damaged too, power off all voters but the least "
+                        "damaged, and follow `shoal status` there";
+    return ABSTAINS "If there are too few, stop its agent, run `shoal admin state repair "
+                    "--accept-loss`, and start it again";
+}
+
 static void report_abstention(struct core *core)
 {
     const bool abstains = damage_abstains(core) || registers_has_lost_votes(core->registers);
@@ -74,10 +88,7 @@ static void report_abstention(struct core *core)
         return;
     core->damage.is_reported = is_reported;
     problems_set(core, "VoteSuspended", PROBLEM_ERROR,
-                 is_reported ? "this node's state file was damaged, so it does not vote until most "
-                               "other voters have responded. If there are none, stop its agent, "
-                               "run `shoal admin state repair --accept-loss`, and start it again"
-                             : NULL);
+                 is_reported ? abstention_message(core) : NULL);
 }
 
 void damage_settle(struct core *core)

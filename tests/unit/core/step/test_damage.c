@@ -96,6 +96,23 @@ START_TEST(a_node_that_has_lost_the_roster_has_no_majority)
 }
 END_TEST
 
+START_TEST(the_advice_restores_a_majority_of_which_one_voter_is_gone)
+{
+    cluster_kill(&c, 2);
+    lose_record("r");
+    ck_assert_int_eq(call(1, CORE_REGISTER_WRITE, "counter", "x"), ERROR_UNAVAILABLE);
+    const struct core_problem problem = core_problem(c.peers[0].core, "VoteSuspended");
+    ck_assert_ptr_nonnull(strstr(problem.message, "and follow `shoal status` there"));
+    cluster_kill(&c, 0);
+    cluster_run(&c, 30000);
+    ck_assert_int_eq(call(1, CORE_ROSTER_RESET, "", "p0,p2"), ERROR_NONE);
+    cluster_start(&c, 0);
+    cluster_run(&c, 60000);
+    ck_assert_int_eq(call(0, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
+    ck_assert_str_eq(core_problem(c.peers[0].core, "VoteSuspended").message, "");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/damage");
@@ -103,6 +120,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, start, end);
     tcase_add_loop_test(tcase, a_node_that_has_lost_the_roster_has_no_majority, 0, 2);
+    tcase_add_test(tcase, the_advice_restores_a_majority_of_which_one_voter_is_gone);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
