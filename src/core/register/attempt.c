@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "src/core/register/register_internal.h"
 
 bool attempt_reads_first(const struct operation *operation)
@@ -65,13 +66,52 @@ void attempt_note_value(struct operation *operation, uint32_t bit,
         operation->value_bytes = encoded.size_bytes;
         operation->best = accepted;
         operation->uniform = 0;
-        operation->age_ms = 0;
+        operation->written_age_ms = 0;
     }
     if (order >= 0) {
         operation->uniform |= bit;
-        operation->age_ms =
-            promise->age_ms > operation->age_ms ? promise->age_ms : operation->age_ms;
+        operation->written_age_ms = max_u64(operation->written_age_ms, promise->age_ms);
     }
+    operation->extended_ages_ms[__builtin_ctz(bit)] =
+        promise->is_extensible ? promise->extended_age_ms : UINT64_MAX;
+}
+
+/* Returns the acceptors whose responses exclude an extension in the last `age_ms`. */
+static uint32_t witnesses_of(const struct operation *operation, uint64_t age_ms)
+{
+    uint32_t witnesses = 0;
+    for (size_t i = 0; i < operation->quorum.targets_count; i++)
+        if ((operation->responded & 1u << i) != 0 && operation->extended_ages_ms[i] >= age_ms)
+            witnesses |= 1u << i;
+    return witnesses;
+}
+
+/* One acceptor proves that a value is old, but only a quorum that it was not extended. */
+uint64_t attempt_age_ms(const struct operation *operation)
+{
+    uint64_t proven_ms = 0;
+    for (size_t i = 0; i < operation->quorum.targets_count; i++) {
+        const uint64_t age_ms = min_u64(operation->written_age_ms, operation->extended_ages_ms[i]);
+        if (register_quorum_is_met(&operation->quorum, witnesses_of(operation, age_ms)))
+            proven_ms = max_u64(proven_ms, age_ms);
+    }
+    return proven_ms;
+}
+
+/* An acceptor that has restarted, or has missed a copy (5.6), cannot exclude a recent extension. */
+bool attempt_may_prove_expiry(struct registers *registers, const struct operation *operation)
+{
+    struct wire_register_value decoded;
+    const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
+    if (seen == NULL || operation->verb == REGISTER_READ || !attempt_reads_first(operation) ||
+        change_joins_holder(operation, seen))
+        return false;
+    const bool is_held = seen->has_lease && !seen->lease.released;
+    const uint64_t needed_ms =
+        max_u64(operation->age_ms_min, is_held ? lease_expired_ms(seen->lease.duration_ms) : 0);
+    return operation->age_ms < needed_ms && operation->written_age_ms >= needed_ms &&
+           !register_quorum_is_lost(&operation->quorum,
+                                    operation->responded & ~witnesses_of(operation, needed_ms));
 }
 
 bool attempt_may_become_uniform(const struct operation *operation)

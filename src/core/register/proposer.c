@@ -186,8 +186,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
     operation->best = (struct ballot){.counter = 0};
     operation->value_bytes = 0;
     operation->uniform = 0;
-    operation->age_ms = 0;
-    operation->extended_age_ms = UINT64_MAX;
+    operation->age_ms = operation->written_age_ms = 0;
     bool lists = operation->verb == REGISTER_LIST || operation->verb == VERB_KEYS;
     register_quorum_of(&registers->roster, lists || operation->verb == VERB_DECIDE,
                        &operation->quorum);
@@ -410,12 +409,11 @@ void proposer_promise(struct registers *registers, uint64_t from,
     note_counter(registers, promise->accepted.counter);
     attempt_note_value(operation, bit, promise);
     operation->has_floor = operation->has_floor || promise->has_floor;
-    if (promise->is_extensible)
-        operation->extended_age_ms = min_u64(operation->extended_age_ms, promise->extended_age_ms);
     if (!register_quorum_is_met(&operation->quorum, operation->responded))
         return;
-    /* One acceptor proves that a value is old, but only a quorum that it was not extended (5.5). */
-    operation->age_ms = min_u64(operation->age_ms, operation->extended_age_ms);
+    operation->age_ms = attempt_age_ms(operation);
+    if (attempt_may_prove_expiry(registers, operation))
+        return;
     if (operation->phase != PHASE_READING)
         decide(registers, operation);
     else if (!attempt_may_become_uniform(operation))
@@ -507,6 +505,11 @@ static void give_up(struct registers *registers, struct operation *operation)
                      operation->uncertain ? REGISTER_UNKNOWN : REGISTER_UNAVAILABLE);
 }
 
+static bool has_quorum(const struct operation *operation)
+{
+    return register_quorum_is_met(&operation->quorum, operation->responded);
+}
+
 static void time_out_round(struct registers *registers, struct operation *operation)
 {
     const struct register_output *output = registers->output;
@@ -528,9 +531,10 @@ void proposer_timer(struct registers *registers)
             continue;
         else if (operation->phase == PHASE_WAITING)
             operation_begin(registers, operation);
-        else if (operation->phase == PHASE_READING &&
-                 register_quorum_is_met(&operation->quorum, operation->responded))
+        else if (operation->phase == PHASE_READING && has_quorum(operation))
             read_quorum(registers, operation);
+        else if (operation->phase == PHASE_PREPARING && has_quorum(operation))
+            decide(registers, operation);
         else
             time_out_round(registers, operation);
     }

@@ -162,9 +162,10 @@ struct operation {
     /* The value accepted at ballot `best`; later, the value to propose. */
     uint8_t value[VALUE_BYTES_MAX];
     size_t value_bytes;
-    uint8_t users[REGISTER_BODY_BYTES_MAX]; /* Space for the next body of a joined lease. */
-    uint64_t age_ms;
-    uint64_t extended_age_ms; /* The least that an acceptor reported; UINT64_MAX if none did. */
+    uint8_t users[REGISTER_BODY_BYTES_MAX];        /* Space for the next body of a joined lease. */
+    uint64_t written_age_ms;                       /* Of the best value, without extensions. */
+    uint64_t extended_ages_ms[ROSTER_TARGETS_MAX]; /* Of each target that has responded. */
+    uint64_t age_ms;                               /* The result of `attempt_age_ms`. */
     enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
     struct listing *listing;
 };
@@ -321,6 +322,10 @@ bool attempt_is_overtaken(const struct operation *operation,
                           const struct wire_register_value *seen);
 void attempt_note_value(struct operation *operation, uint32_t bit,
                         const struct wire_register_promise *promise);
+/* Returns the highest age of the best value that any quorum among the responses proves (5.5). */
+uint64_t attempt_age_ms(const struct operation *operation);
+/* Returns true if further responses may prove that a lease has expired, which these do not. */
+bool attempt_may_prove_expiry(struct registers *registers, const struct operation *operation);
 /* Returns true if further responses may spare a holder the disk writes that repair a register. */
 bool attempt_may_become_uniform(const struct operation *operation);
 

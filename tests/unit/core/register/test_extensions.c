@@ -209,6 +209,22 @@ START_TEST(new_voters_neither_prolong_nor_shorten_a_lease)
 }
 END_TEST
 
+/* The same holds for a new voter that has missed the copy of the lease. */
+START_TEST(one_restarted_voter_does_not_prolong_a_lease)
+{
+    struct group *group = group_new(3, 3);
+    use(group, 0, REGISTER_ACQUIRE, 60000);
+    keep_extending(group, 0, group->result.ballot);
+    group_run(group, 50000);
+    group_restart(group, (uint32_t)_i);
+    group_run(group, 9000);
+    ck_outcome(take(group, 1), REGISTER_CONFLICT);
+    group_run(group, 2000);
+    ck_outcome(take(group, 1), REGISTER_DONE);
+    group_free(group);
+}
+END_TEST
+
 START_TEST(an_operation_waits_for_slow_disks_but_not_forever)
 {
     struct group *group = group_new(4, 3);
@@ -248,6 +264,7 @@ int main(void)
     tcase_add_test(tcase, an_operation_waits_for_slow_disks_but_not_forever);
     tcase_add_test(tcase, a_joined_lease_only_grows_and_ends_with_its_last_user);
     tcase_add_test(tcase, new_voters_neither_prolong_nor_shorten_a_lease);
+    tcase_add_loop_test(tcase, one_restarted_voter_does_not_prolong_a_lease, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
