@@ -343,8 +343,9 @@ void rig_fini(struct rig *rig)
     check_no_cgroups(rig);
     check_empty(rig->data_dir, "pods");
     check_empty(rig->data_dir, "trash");
-    check_no_mounts(rig);
     check_shim_log(rig);
+    (void)umount2(rig->data_dir, 0); /* A test may have given it a file system of its own. */
+    check_no_mounts(rig);
     ck_assert_int_eq(remove_dir(rig->dir), 0);
 }
 

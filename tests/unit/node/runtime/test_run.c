@@ -1,6 +1,7 @@
 /* Tests a container's environment, resources and exit status. */
 #include <signal.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
 #include "base/array.h"
@@ -379,6 +380,8 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
     static const struct runtime_mount mounts[] = {{.volume = "scratch", .target = "/data"}};
     char path[512];
     rig_close(&rig);
+    /* Space that other tests free on a shared file system would hide the growth for a minute. */
+    ck_assert_int_eq(mount("data", rig.data_dir, "tmpfs", 0, "size=4g"), 0);
     rig.config.eviction_interval_ms = 50;
     rig_open(&rig);
     rig_script(&rig, &spec, 1, "dd if=/dev/zero of=/data/x bs=1M count=3; echo full; sleep 77");
