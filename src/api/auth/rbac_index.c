@@ -283,7 +283,7 @@ void rbac_index_close(struct api *api)
     json_decref(api->root_workloads);
     json_decref(api->referenced);
     json_decref(api->rights);
-    api->rights = NULL;
+    api->referenced = api->rights = NULL;
     mem_free(api->rbac);
 }
 
