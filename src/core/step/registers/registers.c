@@ -297,36 +297,20 @@ void strong_persisted(struct core *core)
     registers_persisted(core->registers, core->now, core->persisted_sequence, &output);
 }
 
-/* Returns true if a majority of the voters is up. A voter that came back counts only after
- * `settled_ms`. */
-static bool has_majority(const struct core *core, uint64_t settled_ms)
-{
-    const struct register_roster *roster = registers_roster(core->registers);
-    size_t count = 0;
-    for (size_t i = 0; i < roster->voters_count; i++) {
-        struct member_view view;
-        count +=
-            member_find(core->members, roster->voters[i], &view) &&
-            (view.self || view.status == MEMBER_SUSPECT ||
-             (view.status == MEMBER_ALIVE && view.since_boot_ms + settled_ms <= core->now.boot_ms));
-    }
-    return count * 2 > roster->voters_count && core->sole_voter.state != SOLE_VOTER_WAITING;
-}
-
 bool strong_has_majority(const struct core *core)
 {
-    return has_majority(core, VOTER_STABLE_MS);
+    return voters_have_majority(core, VOTER_STABLE_MS);
 }
 
 bool strong_sees_majority(const struct core *core)
 {
-    return has_majority(core, 0);
+    return voters_have_majority(core, 0);
 }
 
 static void report_voter_problems(struct core *core)
 {
     bool is_lost = !core->config.safe_mode && !core_is_locked_out(core) &&
-                   swim_start_hold_over(core) && !has_majority(core, 0);
+                   swim_start_hold_over(core) && !voters_have_majority(core, 0);
     const char *key = is_lost ? control_leased_cronjob(core->store) : NULL;
     buf_auto_t message = BUF_INIT, lost = BUF_INIT;
     if (key != NULL)

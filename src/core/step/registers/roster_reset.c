@@ -13,7 +13,7 @@
 #include "shoal/problems.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/registers/registers.h"
+#include "src/core/step/registers/voters.h"
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63
@@ -147,7 +147,7 @@ bool core_needs_takeover(const struct core *core, struct buf *names)
 {
     if (registers_roster(core->registers)->epoch == 0
             ? member_live_count(core->members) > 1
-            : !majority_rejects_writes(core) || strong_sees_majority(core))
+            : !majority_rejects_writes(core) || voters_have_majority(core, 0))
         return false;
     (void)needs_confirmation(core, (struct bytes){.data = NULL}, names);
     if (names->size_bytes == 0)

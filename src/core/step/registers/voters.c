@@ -159,3 +159,17 @@ void core_voter_notice(const struct core *core, struct buf *notice)
                    "third node avoids that.",
                    (int)voter.record->name.size_bytes, (const char *)voter.record->name.data);
 }
+
+bool voters_have_majority(const struct core *core, uint64_t settled_ms)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++) {
+        struct member_view view;
+        count +=
+            member_find(core->members, roster->voters[i], &view) &&
+            (view.self || view.status == MEMBER_SUSPECT ||
+             (view.status == MEMBER_ALIVE && view.since_boot_ms + settled_ms <= core->now.boot_ms));
+    }
+    return count * 2 > roster->voters_count && core->sole_voter.state != SOLE_VOTER_WAITING;
+}
