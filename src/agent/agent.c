@@ -104,6 +104,7 @@ static void on_unknown_key(void *context, const struct address *from, uint64_t s
                            uint8_t key_id)
 {
     keys_unknown(context, from, sender_id, key_id);
+    health_check_lockout(context);
 }
 
 static void on_unreachable(void *context, const struct address *address, int errnum)

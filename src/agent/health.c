@@ -12,6 +12,7 @@
 #include "os/space.h"
 #include "runtime/log.h"
 #include "runtime/runtime.h"
+#include "shoal/majority.h"
 #include "shoal/quotas.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/node_name.h"
@@ -142,6 +143,15 @@ void health_note_incompatible_peer(void *context, const struct address *from, bo
         (struct incompatible_peer){*from, is_older, agent_now().boot_ms + INCOMPATIBLE_REPORTED_MS};
 }
 
+void health_check_lockout(struct agent *agent)
+{
+    buf_auto_t message = BUF_INIT;
+    if (agent->core == NULL)
+        return;
+    keys_describe_lockout(agent, &message);
+    agent_problem(agent, CORE_PROBLEM_LOCKED_OUT, PROBLEM_ERROR, buf_text(&message));
+}
+
 static void check_incompatible_peer(struct agent *agent)
 {
     const struct incompatible_peer *peer = &agent->health->incompatible;
@@ -189,7 +199,7 @@ static void on_timer(uv_timer_t *timer)
     check_stalls(agent);
     check_damage(agent);
     check_incompatible_peer(agent);
-    keys_check_lockout(agent);
+    health_check_lockout(agent);
     check_limits(agent);
     check_kernel_limits(agent);
     closed_ports_check(agent);

@@ -14,6 +14,8 @@ void health_free(struct agent *agent);
 void health_open(struct agent *agent);
 /* Measures every limit. Implements `struct api_host_metrics`; `context` is the agent. */
 void health_measure_limits(void *context, struct limits *ret_limits);
+/* Updates the problem CORE_PROBLEM_LOCKED_OUT. */
+void health_check_lockout(struct agent *agent);
 /* Implements `on_incompatible_peer` of `struct net_callbacks`; `context` is the agent. */
 void health_note_incompatible_peer(void *context, const struct address *from, bool is_older);
 

@@ -16,7 +16,6 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/key_ring_file.h"
 #include "src/agent/keys/keys_internal.h"
-#include "src/agent/state/problems.h"
 #include "transport/net.h"
 #include "transport/token_file.h"
 
@@ -337,19 +336,17 @@ void keys_changed(struct agent *agent, const struct effect *effect)
               now_sealing != sealing ? "now sealing" : "sealing", now_sealing);
 }
 
-void keys_check_lockout(struct agent *agent)
+void keys_describe_lockout(const struct agent *agent, struct buf *message)
 {
     struct core_member peer;
-    buf_auto_t message = BUF_INIT;
     /* The evidence is not authenticated, so it only explains a lack of contact. */
     if (agent_now().boot_ms < agent->keys->ahead_until_boot_ms &&
         !core_sees_majority(agent->core) &&
         core_member(agent->core, agent->keys->ahead_node, &peer))
-        buf_printf(&message,
+        buf_printf(message,
                    "it has missed a key rotation: %.*s is running, but uses a key that this node "
                    "lacks. Get a new token there with `shoal token`",
                    (int)peer.record->name.size_bytes, (const char *)peer.record->name.data);
-    agent_problem(agent, CORE_PROBLEM_LOCKED_OUT, PROBLEM_ERROR, buf_text(&message));
 }
 
 /* A node that has missed a rotation cannot open the response, but learns that this one runs. */
@@ -362,7 +359,6 @@ static void note_lockout(struct agent *agent, const struct address *from, uint64
     if (!is_behind && is_member && sender_id != agent->identity.id) {
         agent->keys->ahead_node = sender_id;
         agent->keys->ahead_until_boot_ms = now_boot_ms + LOCKED_OUT_MS;
-        keys_check_lockout(agent);
     } else if (is_behind && now_boot_ms >= agent->keys->notice_boot_ms &&
                (is_member || core_get(agent->core, core_removal_key(sender_id, removal)) != NULL)) {
         agent->keys->notice_boot_ms = now_boot_ms + NOTICE_MS;

@@ -35,8 +35,8 @@ const struct seal_cluster *keys_current(const struct agent *agent);
 void keys_changed(struct agent *agent, const struct effect *effect);
 void keys_unknown(struct agent *agent, const struct address *from, uint64_t sender_id,
                   uint8_t key_id);
-/* Updates the problem CORE_PROBLEM_LOCKED_OUT. */
-void keys_check_lockout(struct agent *agent);
+/* Appends why this node cannot read the packets of its peers, if that is so. */
+void keys_describe_lockout(const struct agent *agent, struct buf *message);
 /* Generates a key without publishing it. The core sets its phase. */
 void keys_generate(struct agent *agent, struct wire_ring_key *ret_key);
 /* Generates a key without publishing it. */
