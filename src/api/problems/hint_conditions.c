@@ -126,8 +126,7 @@ static const struct {
      "Use another node until the disk of {name} has free space and accepts writes."},
     {"StateDamaged",
      "Check the disk of {name}, and read damage-report in its data directory. Apply what no other "
-     "node has again, or get it back with `shoal restore --backup latest -n NAMESPACE`. Then "
-     "delete that file."},
+     "node has again, or restore it from a backup. Then delete that file."},
     {"VoteSuspended", "Start the voters that are down, or follow the message."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
