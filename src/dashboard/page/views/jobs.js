@@ -1,4 +1,4 @@
-// Jobs and CronJobs.
+// Runs, Jobs and CronJobs.
 import { Action, create } from '../actions.js';
 import { Age, Duration, Status } from '../components.js';
 import { html } from '../known.js';
@@ -8,6 +8,7 @@ import { linkTo } from '../resources.js';
 import { can } from '../session.js';
 import { all, ownedBy } from '../store.js';
 import { List, ageColumn, nameColumn, namespaceColumn } from '../table.js';
+import { commandOf, isRun, ownerOf, workspaceLinks } from './runs.js';
 
 const RUNS_SHOWN = 12;
 const toneOf = (job) => (workloadState(job).failed ? 'bad' : workloadState(job).finished ? 'good' : 'warn');
@@ -30,10 +31,14 @@ function jobStatus(job) {
   return html`<${Status} tone=${toneOf(job)}>${failed ? 'Failed' : `${ready}/${desired} completed`}<//>`;
 }
 
-export const Jobs = () => html`<${Queue} /><${List} title="CronJobs" description="A CronJob creates Jobs on a schedule." read=${() => byName(all('cronjobs'))} empty="No CronJobs."
+const Runs = () => html`<${List} title="Runs" description=${html`Commands that were started with <code>shoal run</code>.`} read=${() => newestFirst(all('jobs').filter(isRun))} empty="No runs."
+  textOf=${(job) => `${job.metadata.name} ${commandOf(job)} ${ownerOf(job)}`} columns=${[nameColumn(2), namespaceColumn(),
+    ['Command', 4, (job) => html`<code title=${commandOf(job)}>${commandOf(job)}</code>`], ['Owner', 1.2, ownerOf], ['Status', 2, jobStatus], ['Files', 2.6, workspaceLinks], ageColumn]} />`;
+
+export const Jobs = () => html`<${Queue} /><${Runs} /><${List} title="CronJobs" description="A CronJob creates Jobs on a schedule." read=${() => byName(all('cronjobs'))} empty="No CronJobs."
     columns=${[nameColumn(), namespaceColumn(), ['Schedule', 2, schedule], ['Recent runs', 3, (item) => html`<${RunTiles} runs=${ownedBy('jobs', item)} tone=${toneOf} />`],
       ['>Last scheduled', 1.6, ({ status }) => html`<${Age} time=${status?.lastScheduleTime} />`],
       ['>', 1.4, (item) => html`<${Action} allowed=${can('create', 'jobs', item.metadata.namespace)} title=${`Run ${item.metadata.name}`} run=${() => runNow(item)}>Run now<//>`]]} />
   <${List} title="Jobs" description=${html`A Job runs pods to completion. Jobs that belong to a pipeline are under <a href="#/pipelines">Pipelines</a>.`}
-    read=${() => newestFirst(standaloneJobs())} empty="No Jobs." columns=${[nameColumn(4), namespaceColumn(), ['Status', 2, jobStatus],
+    read=${() => newestFirst(standaloneJobs().filter((job) => !isRun(job)))} empty="No Jobs." columns=${[nameColumn(4), namespaceColumn(), ['Status', 2, jobStatus],
       ['>Duration', 1, (job) => !workloadState(job).failed && html`<${Duration} from=${job.status?.startTime} to=${job.status?.completionTime} />`], ageColumn]} />`;

@@ -11,6 +11,7 @@ import { can, canCall, scope } from '../session.js';
 import { all, around, find, poll } from '../store.js';
 import { List, Table, nameColumn, namespaceColumn } from '../table.js';
 import { DISKS_PATH, diskOf, disks } from '../usage.js';
+import { Files } from './runs.js';
 
 export const MOVE_PATH = `${DISKS_PATH}/move`;
 const POLL_MS = 10000;
@@ -78,6 +79,7 @@ export function Volume({ namespace, name }) {
     <${Panel} title="Volume"><${Facts} facts=${[['Node', nodeLink(node)], ['Size', size(claim)], ['Used', node && canCall('get', DISKS_PATH) && known(() => used(claim))],
       ['Storage class', claim.spec.storageClassName], ['Used by', known(() => (users(claim).length ? users(claim) : 'No pod'))], ['Replicas', replicas(claim)],
       ['Replication', replication && `Every ${duration(replication.intervalMs)}, with ${replication.failover} failover`], ['Last backup', ago(lastBackupTime)]]} /><//>
+    ${!isStranded(claim) && html`<${Files} claim=${claim} />`}
     ${node && html`<${Snapshots} claim=${claim} />`}
     ${node && canCall('post', `${BACKUPS_PATH}/operations/list`) && orElse(() => poll(BACKUPS_PATH, POLL_MS)) && html`<${VolumeBackups} claim=${claim} />`}
     <${RelatedEvents} object=${claim} />`;

@@ -11,6 +11,7 @@ import { RESOURCES, linkTo, resourceOf } from '../resources.js';
 import { can } from '../session.js';
 import { find, ownedBy, podsOf, within } from '../store.js';
 import { Revisions } from '../yaml.js';
+import { Run, isRun } from './runs.js';
 import { addressesOf } from './services.js';
 import { WorkloadServing } from './serving.js';
 
@@ -85,6 +86,7 @@ export function Workload({ kind, namespace, name }) {
       ${workloadStatus(workload)}
       ${state.rolling && html`<span><progress value=${state.updated} max=${state.desired} aria-label="Rollout progress"></progress> ${state.updated} of ${state.desired} updated</span>`}<//>
     ${!state.finished && state.ready < state.desired && html`<${Queue} workload=${workload} />`}
+    ${isRun(workload) && html`<${Run} job=${workload} />`}
     <${Pods} read=${pods}><div class="quiet"><${Tiles} workload=${workload} /></div><//>
     <${Connections} workload=${workload} services=${services} />
     <${WorkloadServing} workload=${workload} services=${services} />
