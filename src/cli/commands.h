@@ -128,12 +128,6 @@
         COMMAND(gossip_trace) \
         COMMAND(lease_list)
 
-/* The commands of `shoal --help`: those of the README in its order, then those for a first look at
- * a problem. It must fit on one screen. */
-#define CLI_FIRST_COMMANDS(COMMAND) \
-    COMMAND(node_add) COMMAND(create) COMMAND(expose) COMMAND(rollout_status) COMMAND(up) \
-    COMMAND(rollback) COMMAND(down) COMMAND(apply) COMMAND(status) COMMAND(get) COMMAND(logs) \
-    COMMAND(exec) COMMAND(why)
 /* clang-format on */
 
 #define CLI_SKIP_HEADING(title)

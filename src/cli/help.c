@@ -45,15 +45,21 @@ static void show_options(FILE *out, const struct cli_option *options)
         show_option(out, options);
 }
 
-#define COMMAND_POINTER(name) &command_##name,
-
 void help_overview(const struct cli *cli, FILE *out)
 {
-    static const struct cli_command *const first[] = {CLI_FIRST_COMMANDS(COMMAND_POINTER)};
+    /* The commands of the README, then those for a first look at a problem. They fit on a screen.
+     */
+    static const char *const first[] = {"local up", "node add", "run",    "up",    "rollback",
+                                        "down",     "create",   "expose", "apply", "status",
+                                        "get",      "logs",     "exec",   "why"};
+    buf_auto_t ignored = BUF_INIT;
     fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
     heading(cli, out, "Usage: shoal COMMAND [OPTIONS]");
-    for (size_t i = 0; i < ARRAY_LENGTH(first); i++)
-        summarize(cli, out, FIRST_COLUMN, first[i]);
+    for (size_t i = 0; i < ARRAY_LENGTH(first); i++) {
+        const struct cli_command *command = cli_find_command(cli, first[i], &ignored);
+        if (command != NULL) /* The client-only build cannot run a cluster. */
+            summarize(cli, out, FIRST_COLUMN, command);
+    }
     heading(cli, out, "More help");
     fputs("  shoal help COMMAND  Options and examples\n"
           "  shoal help GROUP    node, image, volume, backup, alert, access, key or rollout\n"

@@ -58,7 +58,8 @@ static int explain_connect(const char *path, int status, struct error *error)
             "connecting to the agent at unix:%s requires root: use sudo, or a kubeconfig", path);
     if (status == UV_ENOENT || status == UV_ECONNREFUSED)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "no agent is listening at unix:%s: is `shoal agent` running? For a remote "
+                         "no agent is listening at unix:%s: is `shoal agent` running? To start a "
+                         "cluster on this machine, run `sudo shoal local up`. For a remote "
                          "cluster, see `shoal help kubeconfig merge`",
                          path);
     return error_set(error, ERROR_UNAVAILABLE, "cannot connect to unix:%s: %s", path,

@@ -43,6 +43,7 @@ static const struct cli_option options[] = {
     {.name = "wait", .help = "Wait for the pods to terminate (default: true)"},
     {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: " TIMEOUT_TEXT ")"},
     ACK_OPTIONS,
+    CLI_OPTION_YES,
     {.name = "ignore-not-found", .help = "Treat a missing resource as success"},
     {.name = NULL},
 };

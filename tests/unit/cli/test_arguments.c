@@ -173,6 +173,7 @@ START_TEST(test_overview_fits_one_screen_and_starts_like_the_readme)
     }
     ck_assert_uint_le(lines_count, 23);
     EXPECT_HAS(run.out, "[OPTIONS]\n  node add ");
+    EXPECT_HAS(run.out, "\n  run ");
     fake_run_fini(&run);
 }
 END_TEST
