@@ -32,6 +32,7 @@
 #define NO_ENTRY          2      /* ENOENT */
 #define WRITE_ONLY        1      /* O_WRONLY */
 #define NO_DIRECTORY      20
+#define BAD_MESSAGE       74
 #define BAD_LIBRARY       80
 #define FILTER_MODE       1     /* SECCOMP_SET_MODE_FILTER */
 #define FILTER_BYTES      32768 /* The kernel's maximum size of a seccomp filter. */
@@ -208,12 +209,25 @@ static void set_profile(long error_fd, const char *command)
     call4(CALL_CLOSE, fd, 0, 0, 0);
 }
 
-/* Refines an execve() error. Returns BAD_LIBRARY if the file exists but its interpreter does not,
- * and otherwise `errnum`. */
+/* The kernel takes a carriage return as part of the interpreter's name. */
+static int is_crlf_script(const char *path)
+{
+    char head[256]; /* As much as the kernel reads. */
+    long fd = call4(CALL_OPENAT, CURRENT_DIR, (long)path, 0, 0);
+    long count = fd < 0 ? 0 : call4(CALL_READ, fd, (long)head, sizeof(head), 0);
+    call4(CALL_CLOSE, fd, 0, 0, 0);
+    for (long i = 0; i < count && head[0] == '#' && head[i] != '\n'; i++)
+        if (head[i] == '\r')
+            return 1;
+    return 0;
+}
+
+/* Refines an execve() error. If the file exists but its interpreter does not, returns BAD_MESSAGE
+ * for a script with CRLF line endings, or else BAD_LIBRARY. Otherwise returns `errnum`. */
 static int explain(const char *path, int errnum)
 {
     if (errnum == NO_ENTRY && call4(CALL_FACCESSAT, CURRENT_DIR, (long)path, 0, 0) == 0)
-        return BAD_LIBRARY;
+        return is_crlf_script(path) ? BAD_MESSAGE : BAD_LIBRARY;
     return errnum;
 }
 
@@ -222,7 +236,7 @@ static _Noreturn void execute(long error_fd, long count, char *const *paths, cha
                               char *const *environment)
 {
     int best = NO_ENTRY;
-    for (long i = 0; i < count && best != BAD_LIBRARY; i++) {
+    for (long i = 0; i < count && best != BAD_LIBRARY && best != BAD_MESSAGE; i++) {
         long result = call4(CALL_EXECVE, (long)paths[i], (long)arguments, (long)environment, 0);
         int errnum = explain(paths[i], (int)-result);
         if (errnum != NO_ENTRY && errnum != NO_DIRECTORY)

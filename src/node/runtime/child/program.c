@@ -129,6 +129,8 @@ void program_explain(struct step_failure *failure)
         text = "no such file or directory in the image";
     else if (errnum == ELIBBAD)
         text = "the file exists, but its interpreter or loader is not in the image";
+    else if (errnum == EBADMSG)
+        text = "the script has Windows line endings (CRLF); convert them to LF";
     else if (errnum == EACCES)
         text = "permission denied: not an executable file for this user";
     else if (errnum == ENOEXEC)
@@ -138,7 +140,7 @@ void program_explain(struct step_failure *failure)
     else
         text = strerror(errnum);
     step_fail(failure, STEP_EXEC, 0, "exec \"%s\": %s", program, text);
-    failure->errnum = errnum == ELIBBAD ? ENOENT : errnum;
+    failure->errnum = errnum == ELIBBAD || errnum == EBADMSG ? ENOENT : errnum;
 }
 
 /* Returns a memfd with the filter for pause.c, or 0 if there is no filter. */

@@ -158,6 +158,12 @@ static void no_interpreter(struct rig_spec *spec)
     set_program(spec, "/script");
 }
 
+static void crlf_script(struct rig_spec *spec)
+{
+    in_image("script", "#!/bin/sh\r\n", 0755);
+    set_program(spec, "/script");
+}
+
 static void a_directory(struct rig_spec *spec)
 {
     set_program(spec, "/etc");
@@ -193,6 +199,7 @@ static const struct {
     {"not_a_program", not_a_program, "exec \"/text\": not an executable for this architecture"},
     {"no_interpreter", no_interpreter,
      "exec \"/script\": the file exists, but its interpreter or loader is not"},
+    {"crlf_script", crlf_script, "exec \"/script\": the script has Windows line endings"},
     {"a_directory", a_directory, "exec \"/etc\": permission denied"},
     {"tiny_memory", tiny_memory, "is the memory limit too small?"},
 };
