@@ -70,6 +70,19 @@ static const char *attribute_problem(const char *name, const char *value, enum t
     return "is unknown; use url, sha256, include, exclude, endpoint, region or version";
 }
 
+/* Returns true for the web page of a repository or of a file in it, whose download would be HTML.
+ */
+static bool is_hub_page(const char *url)
+{
+    static const char *const sites[] = {"https://huggingface.co/", "https://www.huggingface.co/",
+                                        "https://hf.co/"};
+    for (size_t i = 0; i < ARRAY_LENGTH(sites); i++)
+        if (string_has_prefix(url, sites[i]))
+            return strstr(url, "/resolve/") == NULL && strstr(url, "/raw/") == NULL &&
+                   !string_has_prefix(url + strlen(sites[i]), "api/");
+    return false;
+}
+
 static void check_attributes(struct model_checker *checker, json_t *attributes,
                              const struct model_path *path)
 {
@@ -80,6 +93,10 @@ static void check_attributes(struct model_checker *checker, json_t *attributes,
                            "must start with https://, s3:// or hf://");
         return;
     }
+    if (is_hub_page(url))
+        model_check_report(checker, MODEL_PATH_KEY(path, "url"), MODEL_REASON_INVALID,
+                           "is a web page of the Hugging Face Hub; write hf://OWNER/NAME or "
+                           "hf://datasets/OWNER/NAME, and select files with `include`");
     if (string_has_prefix(url, "http://") && json_object_get(attributes, "sha256") == NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, "sha256"), MODEL_REASON_REQUIRED,
                            "is required for http://, which anyone on the network can alter");
