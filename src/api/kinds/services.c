@@ -7,6 +7,7 @@
 
 #include "api/host/node.h"
 #include "base/address.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/json_foreach.h"
@@ -159,6 +160,19 @@ static void add_closed_ports(struct api *api, const struct service *service,
                 &why);
 }
 
+/* A Job has no pods before its turn or after its end, and reports any other lack itself. */
+static bool selects_job(const struct api *api, const struct service *service)
+{
+    static const char *const keys[] = {"batch.kubernetes.io/job-name", "job-name"};
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
+        const char *name = model_pairs_get(&service->spec->selector, keys[i]);
+        if (name != NULL &&
+            lookup_get(api->host.core, &model_kind_job, service->namespace_name, name) != NULL)
+            return true;
+    }
+    return false;
+}
+
 void service_diagnose(struct api *api, const struct store_object *object, json_t *item)
 {
     const struct service *service = services_find(
@@ -166,7 +180,8 @@ void service_diagnose(struct api *api, const struct store_object *object, json_t
     buf_auto_t why = BUF_INIT;
     size_t spent_bytes = 0;
     /* The name of a Compose service outlives its task, and has a selector that cannot be wrong. */
-    if (service == NULL || (service->spec->has_tasks_name && service->endpoints_count == 0))
+    if (service == NULL || (service->endpoints_count == 0 &&
+                            (service->spec->has_tasks_name || selects_job(api, service))))
         return;
     if (service_why(table_of(api), service, &why) &&
         !autoscaled_service_is_idle(api, service, &spent_bytes))
