@@ -30,6 +30,7 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'local/cluster.c',
     'local/commands.c',
     'local/forwarder.c',
+    'local/loopback.c',
     'local/node.c',
     'local/process.c',
     'local/settings.c',

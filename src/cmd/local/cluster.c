@@ -163,15 +163,25 @@ void local_shut_down_nodes(const struct local *local)
 
 /* ---- The host */
 
-static int choose_network(struct local *local, struct error *error)
+/* The nodes' subnet overrides the host's routes, so a wider route, such as a VPN's, does no harm
+ * unless its addresses in that range are needed. A network of this size may be the host's own. */
+static int choose_network(struct local *local, struct cli *cli, struct error *error)
 {
     if (local->network == 0 && (local->network = local_choose_network(podnet_is_routed)) == 0)
         return error_set(
             error, ERROR_CONFLICT,
             "this host has routes to every address range that a local cluster can use");
+    struct error overlap = ERROR_INIT;
     const struct address subnet = local_address(local->network, 0);
-    if (if_nametoindex(PODNET_LOCAL_NAME) == 0 && podnet_check_subnet(&subnet, 16, error) < 0)
-        return error_prefix(error, "another network now uses the cluster's addresses");
+    if (if_nametoindex(PODNET_LOCAL_NAME) != 0 || podnet_check_subnet(&subnet, 16, &overlap) == 0)
+        return 0;
+    if (podnet_local_is_taken(local->network))
+        return error_set(error, ERROR_CONFLICT,
+                         "another network now uses the cluster's addresses: %s; disconnect it, or "
+                         "run `sudo shoal local down` and create a new cluster",
+                         overlap.message);
+    error_prefix(&overlap, "warning: the cluster hides addresses of another network");
+    cli_fail(cli, &overlap);
     return 0;
 }
 
@@ -191,7 +201,7 @@ static int prepare_host(const struct local *local, struct cli *cli, struct error
 int local_start(struct local *local, struct cli *cli, struct error *error)
 {
     buf_auto_t kubeconfig = BUF_INIT;
-    if (choose_network(local, error) < 0 || local_write(local, LOCAL_SETTINGS, error) < 0 ||
+    if (choose_network(local, cli, error) < 0 || local_write(local, LOCAL_SETTINGS, error) < 0 ||
         prepare_host(local, cli, error) < 0 ||
         local_start_nodes(local, 1, local->nodes_count, error) < 0)
         return -1;

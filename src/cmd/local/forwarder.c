@@ -17,8 +17,6 @@
 #include "runtime/nested.h"
 #include "src/cmd/local/local.h"
 
-#define FORWARDER_ID     64206 /* The user and group. The proxies and workers have the next three. */
-#define CHILDREN_MAX     1024  /* Further clients wait in the listen queue. */
 #define TIMEOUT_S        2     /* For one node or name server, before the next is tried. */
 #define BUFFER_BYTES     65536 /* Fits any datagram. */
 #define REAP_INTERVAL_MS 1000
@@ -74,8 +72,7 @@ void local_relay(int client_fd, int server_fd, int cancel_fd)
                 return;
 }
 
-/* `interface` is the zone of a link-local address, or "". */
-static int connect_to(struct address address, const char *interface, int type)
+int local_connect(struct address address, const char *interface, int type)
 {
     const struct timeval timeout = {.tv_sec = TIMEOUT_S};
     union sockaddr_any target;
@@ -98,7 +95,7 @@ static void forward_to_node(const struct local *local, int client_fd, int port)
     for (int node = 1; node <= LOCAL_NODES_MAX; node++) {
         const struct address address = local_address(local_node_ip(local, node), targets[port]);
         fd_auto_t node_fd = local_process_open(local_node_name(node).text);
-        fd_auto_t server_fd = node_fd < 0 ? -1 : connect_to(address, "", SOCK_STREAM);
+        fd_auto_t server_fd = node_fd < 0 ? -1 : local_connect(address, "", SOCK_STREAM);
         if (server_fd >= 0) {
             local_relay(client_fd, server_fd, node_fd);
             return;
@@ -117,7 +114,7 @@ static int connect_name_server(size_t index, int type)
     if (index >= config.servers_count)
         return -1;
     memcpy(address.ip, config.servers[index].ip, sizeof(address.ip));
-    return connect_to(address, config.servers[index].interface, type);
+    return local_connect(address, config.servers[index].interface, type);
 }
 
 static void forward_to_name_server(int client_fd)
@@ -211,7 +208,7 @@ static int run_forwarder(const struct local *local, const void *context, struct 
     }
     if (runtime_nested_enter(LOCAL_CGROUP, LOCAL_FORWARDER, error) < 0 ||
         local_process_register(LOCAL_FORWARDER, error) < 0 ||
-        local_process_become(FORWARDER_ID, FORWARDER_ID, error) < 0)
+        local_process_become(LOCAL_FORWARDER_ID, LOCAL_FORWARDER_ID, error) < 0)
         return -1;
     local_process_detach(-1);
     for (int children_count = 0;;) {
@@ -220,7 +217,7 @@ static int run_forwarder(const struct local *local, const void *context, struct 
             if (listeners[i].revents != 0)
                 children_count += i == DNS_UDP ? accept_query(listeners[i].fd)
                                                : accept_connection(local, listeners[i].fd, i);
-        while (waitpid(-1, NULL, children_count < CHILDREN_MAX ? WNOHANG : 0) > 0)
+        while (waitpid(-1, NULL, children_count < LOCAL_CHILDREN_MAX ? WNOHANG : 0) > 0)
             children_count--;
     }
 }

@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/buf.h"
 #include "cli/cli.h"
+#include "network/local_network.h"
 
 #define LOCAL_DATA_DIR  "/var/lib/shoal-local"
 #define LOCAL_SETTINGS  LOCAL_DATA_DIR "/cluster.json"
@@ -21,6 +22,9 @@
 #define LOCAL_FORWARDER "forwarder"
 /* All namespaces share the host's 1,024 ARP entries, and a full mesh needs the square of this. */
 #define LOCAL_NODES_MAX 16
+/* The user and group of the processes that forward. The proxies and workers have the next three. */
+#define LOCAL_FORWARDER_ID 64206
+#define LOCAL_CHILDREN_MAX 1024 /* Of each of them. Further clients wait in the listen queue. */
 
 enum local_port { LOCAL_API, LOCAL_HTTP, LOCAL_HTTPS, LOCAL_PORTS_COUNT };
 
@@ -93,6 +97,18 @@ int local_user_set_context(const struct local *local, struct cli *cli, const str
 int local_forwarder_start(const struct local *local, struct error *error);
 /* Copies between two stream sockets until both directions end, or `cancel_fd` becomes readable. */
 void local_relay(int client_fd, int server_fd, int cancel_fd);
+/* Returns a connected socket, or -1. `interface` is the zone of a link-local address, or "". */
+int local_connect(struct address address, const char *interface, int type);
+
+/* ---- loopback.c */
+/* Finds the ports of the proxies in the environment, and of the registries in the file, that are on
+ * the host's localhost. `hosts_path` is the file that may give localhost other names. */
+void local_loopback_ports(const char *registries_path, const char *hosts_path,
+                          struct podnet_local_ports *ret_ports);
+/* Returns the relay's socket in the caller's network namespace, or -1. */
+int local_loopback_listen(struct error *error);
+/* Starts the relay as an unprivileged child. The caller keeps its descriptors. */
+void local_loopback_start(int listener_fd, int host_netns_fd);
 
 /* ---- node.c. A node shuts down on SIGTERM, and restarts its agent on SIGHUP. */
 bool local_node_is_on(int node);

@@ -15,6 +15,7 @@
 #include "network/local_network.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "registry/registry.h"
 #include "runtime/nested.h"
 #include "src/cmd/installation.h"
 #include "src/cmd/local/local.h"
@@ -95,6 +96,27 @@ static int mount_disk(const char *name, struct error *error)
 
 /* ---- The init process */
 
+static uint32_t pod_network_of(const struct local *local, int node)
+{
+    return local->network + ((uint32_t)node << 8);
+}
+
+/* The agent reads registries.yaml for each pull, so the init process repeats this. */
+static int redirect_to_host(const struct local *local, int node, struct error *error)
+{
+    static struct podnet_local_ports written = {.count = SIZE_MAX};
+    struct podnet_local_ports ports;
+    local_loopback_ports(REGISTRY_CONFIG_FILE, "/etc/hosts", &ports);
+    if (ports.count == written.count &&
+        memcmp(ports.items, written.items, sizeof(ports.items)) == 0)
+        return 0;
+    if (podnet_local_redirect(local_node_ip(local, 0), pod_network_of(local, node), &ports, error) <
+        0)
+        return -1;
+    written = ports;
+    return 0;
+}
+
 static _Noreturn void exec_agent(const struct local *local, int node)
 {
     char capacity[64];
@@ -103,7 +125,7 @@ static _Noreturn void exec_agent(const struct local *local, int node)
     buf_auto_t line = BUF_INIT;
     buf_printf(&line, "shoal agent --run-dir=" LOCAL_RUN_DIR "/%s --capacity=%s --pod-cidr=%s/24",
                local_node_name(node).text, capacity,
-               local_format_ip(local->network + ((uint32_t)node << 8)).text);
+               local_format_ip(pod_network_of(local, node)).text);
     if (node == 1)
         buf_printf(&line, " --service-cidr=%s/17", local_format_ip(local->network + 0x8000).text);
     else
@@ -139,6 +161,7 @@ static bool supervise_agent(const struct local *local, int node, const sigset_t 
                 return request != 0 ? request == SIGHUP
                                     : status != 0 && monotonic_ms() - started_ms > AGENT_STARTUP_MS;
         mount_resolver(local, &ERROR_INIT);
+        redirect_to_host(local, node, &ERROR_INIT);
         if (lseek(STDERR_FILENO, 0, SEEK_END) > LOG_BYTES_MAX && ftruncate(STDERR_FILENO, 0) < 0)
             perror("cannot truncate the log");
     }
@@ -164,14 +187,20 @@ static int run_node(const struct local *local, const void *context, struct error
     sigset_t signals;
     sigfillset(&signals);
     sigprocmask(SIG_BLOCK, &signals, NULL);
+    const int host_netns_fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+    int relay_fd = -1;
     if (runtime_nested_enter(LOCAL_CGROUP, name.text, error) < 0 ||
         podnet_local_enter(name.text, local_node_ip(local, node), error) < 0 ||
+        (relay_fd = local_loopback_listen(error)) < 0 || redirect_to_host(local, node, error) < 0 ||
         mount_sysfs(error) < 0 || mount_disk(name.text, error) < 0 ||
         mount_resolver(local, error) < 0 || become_init(name.text, error) < 0 ||
         local_process_register(name.text, error) < 0)
         return error_prefix(error, "%s", name.text);
     local_process_detach(
         open("/var/log/agent.log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+    local_loopback_start(relay_fd, host_netns_fd);
+    close(relay_fd);
+    close(host_netns_fd);
     while (supervise_agent(local, node, &signals))
         continue;
     _exit(0);

@@ -205,6 +205,7 @@ struct podnet_route {
     uint32_t source; /* Source address, or 0 to let the kernel choose. */
     uint32_t mtu;    /* 0 for that of the interface. */
     uint8_t origin;  /* Route protocol, or 0 for the kernel's default protocol and metric. */
+    uint8_t table;   /* 0 for PODNET_ROUTE_TABLE. */
 };
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
 

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/text.h"
+#include "network/local_network.h"
 #include "src/node/network/podnet_internal.h"
 
 /* Routes with a shorter prefix count as default routes, because VPNs split the default into
@@ -144,6 +145,18 @@ int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struc
     describe(&text, podnet_ip_of(subnet), prefix_bits, 0, &route);
     error_set(error, ERROR_CONFLICT, "%s", buf_text(&text));
     return -1;
+}
+
+bool podnet_local_is_taken(uint32_t network)
+{
+    struct nl_cache *cache = read_routes();
+    struct host_route route;
+    bool found = false;
+    for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
+        found = is_foreign(at) && decode(at, &route) && route.to.prefix_bits >= 16 &&
+                overlaps(&route, network, PODNET_LOCAL_PREFIX_BITS);
+    nl_cache_free(cache);
+    return found;
 }
 
 /* A description of the first overlap, and the total count. */

@@ -180,7 +180,7 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *wanted, 
     struct nl_addr *destination = podnet_nl_addr(wanted->network, wanted->prefix_bits);
     ASSERT(route != NULL);
     rtnl_route_set_family(route, AF_INET);
-    rtnl_route_set_table(route, PODNET_ROUTE_TABLE);
+    rtnl_route_set_table(route, wanted->table != 0 ? wanted->table : PODNET_ROUTE_TABLE);
     rtnl_route_set_dst(route, destination);
     if (wanted->origin != 0) {
         rtnl_route_set_protocol(route, wanted->origin);

@@ -140,6 +140,22 @@ void config_free(struct config *config)
     mem_free(config);
 }
 
+json_t *registry_list_addresses(const char *config_file)
+{
+    json_t *addresses = json_array();
+    json_auto_t *root = NULL;
+    (void)read_yaml(config_file, &root, &ERROR_INIT);
+    JSON_OBJECT_FOREACH (host, mirror, json_object_get(root, "mirrors")) {
+        json_array_append_new(addresses, json_string(host));
+        JSON_ARRAY_FOREACH (endpoint, json_object_get(mirror, "endpoint"))
+            if (json_is_string(endpoint))
+                json_array_append(addresses, endpoint);
+    }
+    JSON_OBJECT_FOREACH (host, unused, json_object_get(root, "configs"))
+        json_array_append_new(addresses, json_string(host));
+    return addresses;
+}
+
 /* ---- Endpoints */
 
 /* Returns true for a registry on localhost, which is assumed to lack TLS, as in containerd and

@@ -1,6 +1,7 @@
 /* Tests the parts of `shoal local` that need no root. tests/cluster/13-local.sh runs a cluster. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -50,6 +51,33 @@ START_TEST(a_node_keeps_the_search_list_but_not_the_servers)
 }
 END_TEST
 
+static void write_temporary(char *path, const char *text)
+{
+    fd_auto_t fd = mkstemp(path);
+    ck_assert(fd_write_all(fd, text, strlen(text)) == 0);
+}
+
+START_TEST(only_configured_ports_of_localhost_are_relayed)
+{
+    char registries[] = "/tmp/shoal-test-local-XXXXXX", hosts[] = "/tmp/shoal-test-local-XXXXXX";
+    const uint16_t expected[PODNET_LOCAL_PORTS_MAX] = {3128, 5000, 5001, 443};
+    struct podnet_local_ports ports;
+    write_temporary(hosts, "10.0.0.1 far\n\n 127.0.1.1\tlaptop Near # far\n");
+    write_temporary(
+        registries,
+        "mirrors: {'localhost:5000': {endpoint: ['http://127.0.0.1:5000', 'http://far:1', 7]},"
+        " '*': {endpoint: ['http://near:5001/v2']}}\n"
+        "configs: {registry.localhost: {}, 'notlocalhost:2': {}}\n");
+    clearenv();
+    setenv("https_proxy", "http://user:p@ss@localhost:3128/", 1);
+    setenv("HTTP_PROXY", "proxy.example:8080", 1);
+    local_loopback_ports(registries, hosts, &ports);
+    unlink(registries);
+    unlink(hosts);
+    ck_assert_mem_eq(ports.items, expected, sizeof(expected));
+}
+END_TEST
+
 START_TEST(the_kubeconfig_is_the_first_of_the_list)
 {
     struct local_user user;
@@ -95,6 +123,7 @@ int main(void)
     tcase_add_test(tcase, the_network_avoids_the_routes_of_the_host);
     tcase_add_test(tcase, settings_are_stored_and_checked);
     tcase_add_test(tcase, a_node_keeps_the_search_list_but_not_the_servers);
+    tcase_add_test(tcase, only_configured_ports_of_localhost_are_relayed);
     tcase_add_test(tcase, the_kubeconfig_is_the_first_of_the_list);
     tcase_add_test(tcase, a_large_response_follows_a_half_close);
     suite_add_tcase(suite, tcase);

@@ -4,6 +4,8 @@
 #ifndef SHOAL_NETWORK_LOCAL_NETWORK_H
 #define SHOAL_NETWORK_LOCAL_NETWORK_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -13,12 +15,29 @@
 #define PODNET_LOCAL_NAME "shoal-local"
 /* Receives what nodes send to the host's port 53, which a DNS server of the host may occupy. */
 #define PODNET_LOCAL_DNS_PORT 7653
+/* On a node's 127.0.0.1, receives the connections that are meant for the host's localhost. */
+#define PODNET_LOCAL_RELAY_PORT  7654
+#define PODNET_LOCAL_PREFIX_BITS 24
+#define PODNET_LOCAL_PORTS_MAX   32
 
+/* TCP ports of the host's localhost. Unused items are 0. */
+struct podnet_local_ports {
+    uint16_t items[PODNET_LOCAL_PORTS_MAX];
+    size_t count;
+};
+
+/* Returns true if the host has a route to a /16 or a smaller network that overlaps the /24. */
+bool podnet_local_is_taken(uint32_t network);
 /* Creates or repairs the network, and enables forwarding as podnet_open() does. */
 int podnet_local_create(uint32_t network, struct error *error);
 /* Moves the calling process into a new network namespace, whose eth0 is on the bridge. `node` has
  * at most nine characters. */
 int podnet_local_enter(const char *node, uint32_t ip, struct error *error);
+/* Replaces the rules of the calling node. Its own connections to `ports` on 127.0.0.0/8 go to
+ * PODNET_LOCAL_RELAY_PORT. Those of its pods to their gateway go to `host_ip`, unless a pod or a
+ * Service has the port. */
+int podnet_local_redirect(uint32_t host_ip, uint32_t pod_network,
+                          const struct podnet_local_ports *ports, struct error *error);
 /* Removes the link of a node, if it exists. */
 int podnet_local_disconnect(const char *node, struct error *error);
 

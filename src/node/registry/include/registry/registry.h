@@ -22,6 +22,10 @@ struct registry_options {
     const atomic_bool *cancelled; /* Cancels requests in progress. */
 };
 
+/* Returns a new array of the addresses that a registries.yaml names: URLs of mirrors, and hosts
+ * such as "localhost:5000". It is empty if the file is missing or invalid. */
+json_t *registry_list_addresses(const char *config_file);
+
 struct registry;
 
 /* Creates a client for the repository in `reference`. Reads the configuration files and runs
