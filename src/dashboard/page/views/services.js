@@ -28,7 +28,19 @@ export function routesOf(ingress) {
   }));
 }
 
-const address = ({ url }) => (url.includes('*') ? url : html`<a href=${url} target="_blank" rel="noreferrer">${url}</a>`);
+// A local cluster publishes Ingresses on other ports of localhost, and names them in its nodes.
+function reachableUrl(url) {
+  const [, scheme, host, path] = url.match(/^(https?):\/\/([^/]*)(.*)$/s);
+  const port = Number((can('list', 'nodes') ? all('nodes') : []).map(({ metadata }) => metadata.annotations?.[`shoal.dev/local-${scheme}-port`]).find(Boolean));
+  if (!port) return url;
+  return `${scheme}://${/^([\d.]+|\*)$/.test(host) ? 'localhost' : host}${port === (scheme === 'http' ? 80 : 443) ? '' : `:${port}`}${path}`;
+}
+
+function address(route) {
+  const url = reachableUrl(route.url);
+  return url.includes('*') ? url : html`<a href=${url} target="_blank" rel="noreferrer">${url}</a>`;
+}
+
 const backend = (namespace) => ({ service }) => service && html`<${Link} kind="Service" namespace=${namespace} name=${service.name} />:${service.port?.number ?? service.port?.name}`;
 
 // The API diagnoses Ingresses only on request, and not in a watch.
