@@ -1,9 +1,11 @@
 #include "src/agent/pods/compose_settings.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
@@ -18,6 +20,8 @@
 #define HEALTH_TIMEOUT_MS  30000
 #define HEALTH_RETRIES     3
 #define PERIOD_MS_MIN      1000 /* An image must not keep the node busy. */
+/* How long a container without a health check may take to open its port. */
+#define LISTEN_MS 30000
 
 /* Returns `otherwise` if `value` is 0. */
 static uint32_t setting_of(uint64_t value, uint32_t otherwise)
@@ -212,7 +216,19 @@ static void await_ports(const struct podspec *podspec, struct runtime_container 
         container->startup_probe =
             (struct runtime_probe){.action = {.kind = RUNTIME_ACTION_LISTEN, .path = ports},
                                    .period_ms = PERIOD_MS_MIN,
-                                   .failure_threshold = INT32_MAX};
+                                   .failure_threshold = INT32_MAX,
+                                   .exhausted_ms = LISTEN_MS};
+}
+
+/* Uses the time after which Docker calls a container unhealthy. Kubernetes has no such limit. */
+static void limit_health_check(const struct podspec *podspec, uint64_t image_start_ms,
+                               struct runtime_probe *probe)
+{
+    const char *text = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_START_PERIOD);
+    const uint64_t start_ms = text != NULL ? podspec_ms(strtoull(text, NULL, 10)) : image_start_ms;
+    if (model_pairs_get(&podspec->spec.labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL)
+        probe->exhausted_ms = (uint32_t)min_u64(
+            start_ms + (uint64_t)probe->failure_threshold * probe->period_ms, UINT32_MAX);
 }
 
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
@@ -224,6 +240,7 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     if (is_enabled(podspec, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK) && check->command.count > 0 &&
         container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
         container->readiness_probe = probe_of(check);
+    limit_health_check(podspec, check->start_period_ms, &container->readiness_probe);
     await_ports(podspec, container);
     if (request_copies(podspec, task->data_dir, container, error) < 0)
         return -1;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/status/port_list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -55,6 +56,7 @@ static const struct cause_rule status_rules[] = {
     {"OOMKilled", NULL, NULL, HINT_MEMORY_LIMIT},
     {NULL, NULL, "the memory limit was exceeded", HINT_MEMORY_LIMIT},
     {NULL, NULL, "liveness probe failed", HINT_LIVENESS},
+    {NULL, NULL, PORT_LIST_CLOSED, HINT_PORT_CLOSED},
     {NULL, NULL, "startup probe failed", HINT_STARTUP},
     {NULL, NULL, "readiness probe failed", HINT_READINESS},
     {NULL, NULL, "postStart hook failed", HINT_HOOK},

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
 #include "model/object/failure_record.h"
@@ -15,6 +17,10 @@
 
 /* Crashes that are further apart do not explain why a pod is down now. */
 #define RAPID_CRASHES_MS 3600000
+/* A restarted container has recovered once it has run this much longer than its earlier runs can
+ * have lasted, or for the maximum. Crashes that are further apart are left to PodsRestarting. */
+#define RECOVERY_MS_MIN 10000
+#define RECOVERY_MS_MAX 60000
 /* A Job of a Pipeline belongs to a PipelineRun, which belongs to the Pipeline. */
 #define SCHEDULE_DEPTH_MAX 2
 
@@ -23,6 +29,9 @@ static const struct problem_type slow_crashes = {"PodsRestarting", PROBLEM_SEVER
 /* This one takes the place of PodsNotReady, and so has its severity. */
 static const struct problem_type rapid_crashes = {"PodsRestarting", PROBLEM_SEVERITY_ERROR,
                                                   HOLD_NODE_S, HINT_REPEATED_CRASHES};
+
+static const struct problem_type recovering = {"PodsRecovering", PROBLEM_SEVERITY_NOTE, 0,
+                                               HINT_EXITS};
 
 static const struct scheduled_kind {
     const struct model_kind_info *kind;
@@ -117,6 +126,47 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
         add_crashes(scan, record, base);
     const struct problem *problem = scan_find(scan, &base);
     return problem != NULL && is_rapid && has_ended_run(assignment) ? problem->key : NULL;
+}
+
+static bool is_recovering(const struct wire_assignment *assignment,
+                          const struct wire_container_status *container, wall_ms_t now_wall_ms)
+{
+    const struct bytes reason = container->last_reason;
+    if (container->state != WIRE_CONTAINER_STATE_RUNNING ||
+        !(bytes_equal_string(reason, "Error") || bytes_equal_string(reason, "OOMKilled") ||
+          bytes_equal_string(reason, "Completed")))
+        return false;
+    const uint64_t earlier_ms = container->finished_wall_ms -
+                                min_u64(assignment->created_wall_ms, container->finished_wall_ms);
+    return now_wall_ms < container->started_wall_ms + RECOVERY_MS_MIN +
+                             min_u64(earlier_ms, RECOVERY_MS_MAX - RECOVERY_MS_MIN);
+}
+
+void diagnose_recovery(struct problem_scan *scan, const struct wire_assignment *assignment,
+                       struct finding base)
+{
+    char pod[MODEL_NAME_CHARS_MAX + 1], name[MODEL_NAME_CHARS_MAX + 1];
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *container = &assignment->containers[i];
+        buf_auto_t label = BUF_INIT, message = BUF_INIT;
+        if (!is_recovering(assignment, container, scan_now_wall_ms(scan)))
+            continue;
+        TEXT_FORMAT(pod, "%.*s", (int)assignment->pod_name.size_bytes,
+                    (const char *)assignment->pod_name.data);
+        TEXT_FORMAT(name, "%.*s", (int)container->name.size_bytes,
+                    (const char *)container->name.data);
+        buf_printf(&label, "pod/%s", pod);
+        buf_printf(&message, "container %s has just restarted after it exited with code %" PRId64,
+                   name, container->last_exit_code);
+        base.type = &recovering;
+        base.pod = pod;
+        base.container = name;
+        base.label = buf_text(&label);
+        base.message = buf_text(&message);
+        base.other_kind = &model_kind_pod;
+        base.outlook = OUTLOOK_PROGRESSING;
+        scan_add(scan, &base);
+    }
 }
 
 /* ---- Schedules */

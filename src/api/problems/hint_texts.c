@@ -81,6 +81,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                        "that finishes, or give it a command that keeps running {edit}.",
     [HINT_CANNOT_START] = "Correct the command, user or mounts of container {container} {edit}.",
     [HINT_HOOK] = "Correct the postStart hook of container {container} {edit}.",
+    [HINT_PORT_CLOSED] = "Make the server listen on 0.0.0.0, or correct the port {edit}. A server "
+                         "that starts slowly needs a health check with a start_period.",
     [HINT_READINESS] =
         "Read why the application is not ready with `shoal logs {pod} -c {container} -n "
         "{namespace}`. If the readiness probe is wrong, correct it {edit}.",

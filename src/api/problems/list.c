@@ -200,6 +200,18 @@ static void disarm(char *message)
     *to = '\0';
 }
 
+/* A detail has the outlook of its first finding, until another one is not progressing. */
+static void set_outlook(json_t *detail, const struct finding *finding)
+{
+    static const char *const names[] = {[OUTLOOK_FAILING] = "failing",
+                                        [OUTLOOK_PROGRESSING] = "progressing",
+                                        [OUTLOOK_FINAL] = "final"};
+    const enum outlook outlook = finding->is_routine ? OUTLOOK_PROGRESSING : finding->outlook;
+    if (detail != NULL && finding->kind != NULL && model_kind_is_workload(finding->kind) &&
+        (outlook != OUTLOOK_PROGRESSING || json_object_get(detail, "outlook") == NULL))
+        json_object_set_new(detail, "outlook", json_string(names[outlook]));
+}
+
 static void add_detail(const struct problem_scan *scan, struct problem *problem,
                        const struct finding *finding, bool comes_first)
 {
@@ -213,6 +225,7 @@ static void add_detail(const struct problem_scan *scan, struct problem *problem,
     const char *name = finding->pod != NULL ? finding->pod : problem->name;
     if (detail != NULL && (json_integer_value(count) == 0 || comes_first))
         set_hint(scan, detail, finding);
+    set_outlook(detail, finding);
     json_integer_set(count, json_integer_value(count) + 1);
     if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)
         json_array_append_new(objects,

@@ -45,6 +45,13 @@ struct problem_type {
     enum hint hint;
 };
 
+/* What a command that waits for a workload can expect of a finding. */
+enum outlook {
+    OUTLOOK_FAILING,     /* Something has failed. It is retried, and the cause may go away. */
+    OUTLOOK_PROGRESSING, /* Nothing has failed, or a new attempt is under way. */
+    OUTLOOK_FINAL,       /* The workload has given up. */
+};
+
 /* One observation. Those with the same object and reason form one problem. Strings are copied, and
  * may be NULL if they do not apply. */
 struct finding {
@@ -63,6 +70,7 @@ struct finding {
     const char *hides;
     bool quotes_tenant; /* The message may contain any text that a tenant or a container chose. */
     bool is_routine, is_muted, is_public, is_credential;
+    enum outlook outlook; /* A routine finding is always progressing. */
     uint64_t progress;
     uint32_t occurrence; /* If nonzero, part of the key, so that each gets its own alert. */
     /* If `kind` is set, the object is a run of this schedule. Unless the finding is routine, it is
@@ -134,6 +142,9 @@ void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *ass
  * that problem if it explains why the pod is not Ready, or NULL. The key belongs to the scan. */
 const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assignment *assignment,
                              struct finding base);
+/* Reports a Ready pod with a container that has not yet shown that its restart has helped. */
+void diagnose_recovery(struct problem_scan *scan, const struct wire_assignment *assignment,
+                       struct finding base);
 /* Sets `finding->schedule` if the finding's object is a Job that a CronJob or Pipeline tracks. */
 void schedule_find(struct problem_scan *scan, struct finding *finding);
 void diagnose_schedule(struct problem_scan *scan, const struct store_object *object,

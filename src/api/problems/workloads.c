@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
+#include "base/status/probe.h"
 #include "base/text.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
@@ -37,17 +38,41 @@ static const struct problem_type job_failed = {"JobFailed", PROBLEM_SEVERITY_ERR
 
 /* ---- Pods */
 
-/* Returns true for a new pod that has not failed yet. */
-static bool is_starting(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms)
+/* Returns true if the pod is on a node, and its current attempt to start has not failed. */
+static bool is_progressing(const json_t *pod, const struct pod_state *state)
 {
-    wall_ms_t created_wall_ms = 0;
+    const char *message = pod_state_message(pod);
     /* As in "Init:ErrImagePull", and unlike "Init:0/1". */
     const bool has_init_failed =
         string_has_prefix(state->status, "Init:") && strchr(state->status, '/') == NULL;
-    return state->tone == TONE_WARN && !has_init_failed && state->restarts == 0 &&
-           field_text(pod, "spec.nodeName")[0] != '\0' &&
+    /* The status of such a pod stays ContainerCreating. */
+    const bool cannot_mount =
+        !string_equal(state->status, "Running") &&
+        (strstr(message, "hostPath ") != NULL || strstr(message, "cannot copy files") != NULL);
+    return state->tone == TONE_WARN && !has_init_failed && !cannot_mount &&
+           strstr(message, PROBE_EXHAUSTED) == NULL && field_text(pod, "spec.nodeName")[0] != '\0';
+}
+
+/* Returns true for a new pod that has not been restarted. */
+static bool is_new(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms)
+{
+    wall_ms_t created_wall_ms = 0;
+    return state->restarts == 0 &&
            timestamp_parse(field_text(pod, "metadata.creationTimestamp"), &created_wall_ms) &&
            now_wall_ms < created_wall_ms + STARTUP_MS;
+}
+
+/* Decides how much attention the problem of a pod needs. */
+static void judge_pod(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms,
+                      struct finding *finding)
+{
+    const bool is_young = finding->down_node == 0 && is_new(pod, state, now_wall_ms);
+    const bool progresses = finding->down_node == 0 && is_progressing(pod, state);
+    finding->outlook = progresses ? OUTLOOK_PROGRESSING : OUTLOOK_FAILING;
+    /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
+    finding->is_routine = state->done ? !finding->kind->standalone : progresses && is_young;
+    /* A slow server without a start period should not cause an alert at each start. */
+    finding->is_muted = is_young && strstr(pod_state_message(pod), PROBE_EXHAUSTED) != NULL;
 }
 
 /* Returns true for the reasons of a vacancy that name commands, and quote only validated names. Any
@@ -91,10 +116,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     finding.quotes_tenant = !awaits_claim;
     finding.container = cause.container;
     finding.other = cause.other;
-    /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
-    finding.is_routine =
-        state.done ? !finding.kind->standalone
-                   : finding.down_node == 0 && is_starting(pod, &state, scan_now_wall_ms(scan));
+    judge_pod(pod, &state, scan_now_wall_ms(scan), &finding);
     if (!state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
         scan_add(scan, &finding);
     json_decref(pod);
@@ -156,6 +178,8 @@ void diagnose_assignments(struct problem_scan *scan)
                 add_pod(scan, pods_present(scan->api, &assignment), finding);
         } else {
             diagnose_update(scan, &assignment, base);
+            if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING)
+                diagnose_recovery(scan, &assignment, base);
         }
         if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
             diagnose_needs(scan, &assignment, base);
@@ -234,6 +258,7 @@ static void add_failure(struct problem_scan *scan, struct finding finding, const
     buf_printf(&message, "%s failed: %s", what, field_text(condition, "message"));
     finding.message = buf_text(&message);
     finding.quotes_tenant = true;
+    finding.outlook = OUTLOOK_FINAL;
     scan_add(scan, &finding);
 }
 
@@ -338,6 +363,7 @@ static void diagnose_replicas(struct problem_scan *scan, const uint8_t uid[stati
         /* The reason is unknown, but the workload must not appear healthy. */
         finding.type = &pods_missing;
         finding.message = "not all pods are ready";
+        finding.outlook = OUTLOOK_PROGRESSING;
         scan_add(scan, &finding);
     }
 }

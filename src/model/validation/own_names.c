@@ -135,6 +135,11 @@ static bool is_hostname_template(const char *text)
            strspn(buf_text(&name), HOSTNAME_CHARS) == name.size_bytes;
 }
 
+static bool is_hostname_list(const char *text)
+{
+    return text[0] != '\0' && text[strspn(text, HOSTNAME_CHARS ",")] == '\0';
+}
+
 static bool is_port_list(const char *value)
 {
     while (port_list_next(&value) != 0)
@@ -291,6 +296,11 @@ const struct model_own_name model_own_names[] = {
     {MODEL_ANNOTATION_AWAIT_PORTS, &pods,
      "Without a health check, a new pod is not Ready until it listens on one of these TCP ports.",
      .fits = is_port_list, .expected = "a list of ports, such as \"80,443\""},
+    {MODEL_ANNOTATION_START_PERIOD, &pods,
+     "How much longer the health check of a Compose service may fail before it is exhausted.",
+     .fits = is_number, .expected = "a number of seconds"},
+    {MODEL_ANNOTATION_HOST_GATEWAY, &pods, "Host names that lead to the pod's node.",
+     .fits = is_hostname_list, .expected = "host names, separated by commas"},
     {MODEL_ANNOTATION_MAY_COMPLETE, &pods, "Does not restart a Deployment's pod that exits with 0.",
      FLAG},
     {MODEL_ANNOTATION_EXPAND_TEMPLATES, &pods,

@@ -90,6 +90,27 @@ START_TEST(the_health_check_becomes_a_probe)
 }
 END_TEST
 
+START_TEST(only_the_health_check_of_a_compose_service_is_exhausted)
+{
+    static const char check[] =
+        "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\"],\"StartPeriod\":5000000000}";
+    static const struct {
+        const char *pod;
+        uint32_t exhausted_ms;
+    } pods[] = {
+        {POD(CHECKED), 0},
+        {POD(CHECKED COMPOSE), 95000},
+        {POD(COMPOSE "\"annotations\":{\"shoal.dev/image-health-check\":\"true\",\"shoal.dev/"
+                     "start-period-seconds\":\"60\"},"),
+         150000},
+    };
+    struct podspec *podspec = translate(pods[_i].pod, check);
+    ck_assert_uint_eq(podspec->pod.containers[0].readiness_probe.exhausted_ms,
+                      pods[_i].exhausted_ms);
+    podspec_free(podspec);
+}
+END_TEST
+
 START_TEST(only_unmounted_volumes_of_compose_services_cause_a_warning)
 {
     static const char volumes[] = "\"Volumes\":{\"/data\":{},\"/data/a\":{},\"/database\":{}}";
@@ -231,6 +252,7 @@ int main(void)
     Suite *suite = suite_create("agent/compose_settings");
     TCase *tcase = tcase_create("compose_settings");
     tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0, ARRAY_LENGTH(checks));
+    tcase_add_loop_test(tcase, only_the_health_check_of_a_compose_service_is_exhausted, 0, 3);
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
     tcase_add_loop_test(tcase, a_pod_may_complete_on_request, 0, 2);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/probe.h"
 #include "base/text.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
@@ -181,6 +182,80 @@ START_TEST(a_rollout_is_routine_until_it_is_an_outage)
 }
 END_TEST
 
+static const char *outlook_of(const char *key)
+{
+    return field_text(json_array_get(field_at(expect_problem(key), "details"), 0), "outlook");
+}
+
+static const struct {
+    struct wire_container_status status;
+    const char *outlook;
+} starts[] = {
+    {{.reason = TEXT("ContainerCreating")}, "progressing"},
+    {{.reason = TEXT("ContainerCreating"), .message = TEXT("hostPath /a is missing")}, "failing"},
+    {{.reason = TEXT("ErrImagePull")}, "failing"},
+    {{.state = WIRE_CONTAINER_STATE_RUNNING, .message = TEXT("readiness probe failed: no")},
+     "progressing"},
+    {{.state = WIRE_CONTAINER_STATE_RUNNING, .message = TEXT("readiness" PROBE_EXHAUSTED "no")},
+     "failing"},
+};
+
+START_TEST(a_slow_start_is_progressing_and_a_failed_one_is_not)
+{
+    struct wire_container_status container = starts[_i].status;
+    container.name = (struct bytes)TEXT("main");
+    rig.pods_become = &(struct core_pod){
+        .state = WIRE_ASSIGNMENT_STATE_WAITING, .containers = &container, .containers_count = 1};
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    ck_assert_str_eq(outlook_of(WEB_KEY "PodsNotReady"), starts[_i].outlook);
+    ck_assert(field_true(item(WEB_KEY "PodsNotReady"), "routine") ==
+              string_equal(starts[_i].outlook, "progressing"));
+    rig_skip(&rig, 400000);
+    ck_assert_str_eq(outlook_of(WEB_KEY "PodsNotReady"), starts[_i].outlook);
+}
+END_TEST
+
+START_TEST(a_restarted_container_must_outlast_its_earlier_run)
+{
+    const struct wire_container_status container = {.name = TEXT("main"),
+                                                    .state = WIRE_CONTAINER_STATE_RUNNING,
+                                                    .ready = true,
+                                                    .restarts = 1,
+                                                    .last_reason = TEXT("Error"),
+                                                    .finished_wall_ms = RIG_WALL_0 + 20000,
+                                                    .started_wall_ms = RIG_WALL_0 + 30000};
+    rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                         .ready = true,
+                                         .containers = &container,
+                                         .containers_count = 1};
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    rig_turn(&rig, 2000);
+    rig_skip(&rig, 45000);
+    ck_assert_str_eq(outlook_of(WEB_KEY "PodsRecovering"), "progressing");
+    rig_skip(&rig, 15000);
+    again("GET", PROBLEMS, NULL, 200);
+    ck_assert_uint_eq(items_count(), 0);
+}
+END_TEST
+
+START_TEST(the_service_of_a_finished_job_has_no_problem)
+{
+    rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED};
+    again("POST", "/api/v1/namespaces/default/services",
+          "{\"metadata\":{\"name\":\"j\"},\"spec\":{\"clusterIP\":\"None\",\"selector\":{\"job-"
+          "name\":\"j\"}}}",
+          201);
+    (void)expect_problem("namespace/default/service/j/NoEndpoints");
+    again("POST", "/apis/batch/v1/namespaces/default/jobs",
+          "{\"metadata\":{\"name\":\"j\"},\"spec\":{\"template\":{\"spec\":" POD_SPEC
+          ",\"restartPolicy\":\"Never\"}}}}",
+          201);
+    rig_turn(&rig, 2000);
+    again("GET", PROBLEMS, NULL, 200);
+    ck_assert_msg(items_count() == 0, "%s", response.text);
+}
+END_TEST
+
 START_TEST(a_failed_job_is_a_problem)
 {
     rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED};
@@ -188,7 +263,7 @@ START_TEST(a_failed_job_is_a_problem)
           "{\"metadata\":{\"name\":\"j\"},\"spec\":{\"backoffLimit\":0,\"template\":{"
           "\"spec\":" POD_SPEC ",\"restartPolicy\":\"Never\"}}}}",
           201);
-    (void)expect_problem("namespace/default/job/j/JobFailed");
+    ck_assert_str_eq(outlook_of("namespace/default/job/j/JobFailed"), "final");
     rig_turn(&rig, 600000);
     lose_node();
     ck_assert_ptr_null(field_at(expect_problem("namespace/default/job/j/JobFailed"), "causedBy"));
@@ -681,6 +756,10 @@ int main(void)
     tcase_add_test(tcase, the_name_of_a_compose_service_needs_no_pods);
     tcase_add_test(tcase, the_clients_of_a_workload_that_lost_its_node_follow_from_that_node);
     tcase_add_test(tcase, a_rollout_is_routine_until_it_is_an_outage);
+    tcase_add_loop_test(tcase, a_slow_start_is_progressing_and_a_failed_one_is_not, 0,
+                        ARRAY_LENGTH(starts));
+    tcase_add_test(tcase, a_restarted_container_must_outlast_its_earlier_run);
+    tcase_add_test(tcase, the_service_of_a_finished_job_has_no_problem);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);
     tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0, ARRAY_LENGTH(viewers));

@@ -83,6 +83,7 @@ static void parse_health_check(const json_t *settings, struct image_health_check
         image_strings_fini(&check->command);
     check->interval_ms = positive_at(object, "Interval") / 1000000;
     check->timeout_ms = positive_at(object, "Timeout") / 1000000;
+    check->start_period_ms = positive_at(object, "StartPeriod") / 1000000;
     check->retries = positive_at(object, "Retries");
     image_strings_fini(&test);
 }

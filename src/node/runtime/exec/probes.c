@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/status/probe.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "src/node/runtime/runtime_internal.h"
@@ -103,7 +104,11 @@ static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;
     char text[PROBE_MESSAGE_BYTES_MAX];
-    int chars = snprintf(text, sizeof(text), "%s probe failed: ", probe_names[probe->kind]);
+    const uint32_t exhausted_ms = spec_of(probe)->exhausted_ms;
+    const bool is_exhausted =
+        exhausted_ms > 0 && now_ms_of(probe) >= probe->first_ms + exhausted_ms;
+    int chars = snprintf(text, sizeof(text), "%s%s", probe_names[probe->kind],
+                         is_exhausted ? PROBE_EXHAUSTED : " probe failed: ");
     size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
     snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s", (int)strcspn(response, "\r\n"),
              response);

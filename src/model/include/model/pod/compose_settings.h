@@ -6,6 +6,13 @@
 /* With "true", the image's HEALTHCHECK is the readiness probe, unless the container has one. */
 #define MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "shoal.dev/image-health-check"
 
+/* Compose's `start_period` in seconds. It delays the report that a health check is exhausted. */
+#define MODEL_ANNOTATION_START_PERIOD "shoal.dev/start-period-seconds"
+
+/* Host names, separated by commas, that /etc/hosts maps to the node's address in the pod network.
+ */
+#define MODEL_ANNOTATION_HOST_GATEWAY "shoal.dev/host-gateway"
+
 /* A list of TCP ports (base/status/port_list.h). A container without a startup or readiness probe
  * has started only once the pod listens on one of them. */
 #define MODEL_ANNOTATION_AWAIT_PORTS "shoal.dev/await-ports"

@@ -22,7 +22,7 @@ void image_strings_sort(struct image_strings *strings);
 /* A HEALTHCHECK instruction (Docker's image specification). A number is 0 if it is not set. */
 struct image_health_check {
     struct image_strings command; /* Includes the shell, if any. Empty if there is no check. */
-    uint64_t interval_ms, timeout_ms, retries;
+    uint64_t interval_ms, timeout_ms, start_period_ms, retries;
 };
 
 /* The parts of an image configuration (OCI image-spec 1.1, config.md) that Shoal uses. Absent

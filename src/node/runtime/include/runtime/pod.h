@@ -104,6 +104,9 @@ struct runtime_probe {
     uint32_t success_threshold;
     uint32_t failure_threshold;
     uint32_t grace_ms; /* Grace period after a failed startup or liveness probe. */
+    /* If nonzero, a failure this long after the first attempt is reported with PROBE_EXHAUSTED
+     * (base/status/probe.h). */
+    uint32_t exhausted_ms;
 };
 
 /* An amount of huge pages of one size. */

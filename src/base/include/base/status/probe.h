@@ -1,0 +1,9 @@
+/* What a container's status says about its probes. */
+#ifndef SHOAL_BASE_STATUS_PROBE_H
+#define SHOAL_BASE_STATUS_PROBE_H
+
+/* Follows "readiness" or "startup" if the probe has used up the time in which the container was
+ * meant to start. The probe continues, and the container is not restarted. */
+#define PROBE_EXHAUSTED " probe failed for too long: "
+
+#endif
