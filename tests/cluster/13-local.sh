@@ -120,3 +120,67 @@ case_a_local_cluster_serves_its_user_and_leaves_no_trace() {
     expect_match "the kubeconfig" "current-context: work" "$(_alice cat /tmp/alice/.kube/config)"
     expect_no_match "the kubeconfig" shoal "$(_alice cat /tmp/alice/.kube/config)"
 }
+
+# _local_fetch SERVICE URL: requests a URL from a service of the project.
+_local_fetch() { _alice shoal exec "deployment/$1" -- timeout 3 wget -q -O - "$2" </dev/null; }
+
+case_a_local_cluster_is_part_of_its_machine() {
+    local gateway shared url
+    _given_a_workstation
+    shared=$MACHINES_DIR/shared
+    machine_spawn m1 public python3 -m http.server --directory /etc 7001
+    machine_spawn m1 private python3 -m http.server --directory /etc --bind 127.0.0.1 7002
+    machine_spawn m1 mirror python3 -u -m http.server --bind 127.0.0.1 7000
+    machine_spawn m1 proxy python3 -u -m http.server --bind ::1 3128
+    machine_spawn m2 segments python3 -c 'import socket
+server = socket.create_server(("", 7003))
+while True:
+    client = server.accept()[0]
+    client.recv(4096)
+    client.sendall(b"HTTP/1.0 200 OK\r\n\r\n%d" % client.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG))
+    client.close()'
+    machine_exec m1 env SUDO_UID=1000 SUDO_GID=1000 HTTPS_PROXY=http://user:secret@localhost:3128 shoal local up --nodes 1 </dev/null
+    _alice shoal image load - <"$shared/busybox-1.tar"
+    cat >"$shared/compose.yaml" <<'YAML'
+name: chat
+services:
+  model: {image: 'shoal.example/busybox:1', command: httpd -f -p 80 -h /etc, init: true, ports: ['7000:80'], x-shoal: {ingress: {host: chat.localhost}}}
+  ui: {image: 'shoal.example/busybox:1', command: sleep 1000, init: true, extra_hosts: ['host.docker.internal:host-gateway']}
+YAML
+    expect_match "the URL" 'model +http://chat.localhost:8080' "$(_alice shoal up -n default -f "$shared/compose.yaml")"
+    gateway=$(_alice shoal exec deployment/ui -- awk '/host.docker.internal/ { print $1 }' /etc/hosts </dev/null)
+    expect_match "a published port" '^model' "$(_local_fetch ui "http://$gateway:7000/hostname")"
+    expect_match "a program of the machine" alice "$(_local_fetch ui "http://$gateway:7001/passwd")"
+    _alice shoal exec deployment/ui -- nslookup model.default.svc.cluster.local </dev/null
+
+    # The registry is configured late, and has the port of a Service.
+    machine_exec m1 tee /etc/shoal/registries.yaml <<<"mirrors: {mirrored.example: {endpoint: ['http://localhost:7000']}}"
+    _alice shoal create deployment mirrored --image mirrored.example/app:1
+    expect_soon 40 "the registry is asked" grep -q /v2/ "$(machine_log m1 mirror)"
+    expect_soon 20 "the proxy is asked" grep -q 'CONNECT mirrored.example' "$(machine_log m1 proxy)"
+    for url in {"$gateway",10.213.0.1,10.213.0.11}:{7002,3128,7654}; do
+        expect_fail 1 _local_fetch ui "http://$url/"
+        expect_match "a pod's connection to $url" refused "$output"
+    done
+    _alice shoal create deployment prying --image localhost:7002/app:1
+    expect_soon_match 20 "an image on another port" 'not listed in registries.yaml' _alice shoal status
+
+    machine_exec m1 ip route add "$(machine_address m2)" dev eth0 mtu 1380
+    (($(_local_fetch ui "http://$(machine_address m2):7003/") <= 1340)) || fail "the segments do not fit the machine's route"
+
+    # As with wg-quick, the VPN's rule precedes all that exist.
+    machine_exec m1 sh -ec 'ip link add vpn0 type veth peer name vpn1; ip link set vpn0 up; ip link set vpn1 up
+        ip route add 10.128.0.0/9 dev vpn0 table 51820; ip rule add priority 0 table 51820'
+    _alice curl -sSf -m 5 -H 'Host: chat.localhost' http://localhost:8080/hostname
+    _local_fetch ui "http://$(machine_address m2):7003/"
+    _sudo_local stop
+    machine_exec m1 ip route add 10.213.0.0/24 dev vpn0
+    expect_fail 1 _sudo_local up
+    expect_match "a network with the nodes' addresses" 'another network now uses' "$output"
+    machine_exec m1 ip route del 10.213.0.0/24 dev vpn0
+    expect_match "a wider network" 'warning: .*10.128.0.0/9.*node-1 +on' "$(_sudo_local up 2>&1)"
+    _alice shoal get nodes
+    _sudo_local down --yes
+    expect_equal "processes" "" "$(shoal_processes m1)"
+    expect_no_match "the routes" '10\.213\.' "$(machine_exec m1 ip route show table all)"
+}

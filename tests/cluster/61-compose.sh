@@ -164,6 +164,26 @@ YAML
     then_clean
 }
 
+case_up_fails_for_a_late_crash_and_an_exhausted_health_check() {
+    local before
+    given_cluster
+    compose_write one <<<'{services: {worker: {SLEEPER, restart: always}, checked: {SLEEPER}}}'
+    compose_run one up
+    before=$(compose_pod worker)
+    compose_write one <<'YAML'
+services:
+  worker: {image: 'shoal.example/busybox:1', command: "sh -c 'sleep 3; echo KeyError; exit 1'", restart: always}
+  checked: {SLEEPER, healthcheck: {test: 'curl localhost', interval: 1s, retries: 2}}
+YAML
+    expect_fail 1 compose_run one up
+    printf '%s\n' "$output"
+    expect_match "the crash" 'worker is not ready.*\| KeyError' "$output"
+    expect_match "the check" 'checked is not ready: readiness probe failed for too long.*Reverting' "$output"
+    expect_equal "the working version" "$before" "$(compose_pod worker)"
+    compose_run one down
+    then_clean
+}
+
 # compose_editor COMMAND...: runs shoal in the project "one", without root and outside the cluster.
 compose_editor() {
     machine_exec m6 setpriv --reuid 65534 --regid 65534 --clear-groups env -C "$MACHINES_DIR/shared/one" \

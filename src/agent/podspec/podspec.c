@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/finish_requests.h"
 #include "src/agent/ingress_proxy/service_entries.h"
 #include "src/agent/podspec/pod_table.h"
@@ -134,8 +135,9 @@ static uint32_t idle_connection_ms_of(const struct model_pod *spec)
 }
 
 /* Returns one line "IP<tab>name<tab>name" per alias, as the kubelet writes them, or NULL. */
-static const char *host_aliases_of(struct podspec *podspec)
+static const char *host_aliases_of(struct podspec *podspec, const char *gateway_ip)
 {
+    const char *names = model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_HOST_GATEWAY);
     buf_auto_t lines = BUF_INIT;
     KUBE_FOREACH (alias, podspec->spec.fields.host_aliases) {
         buf_append_text(&lines, alias->ip);
@@ -143,6 +145,8 @@ static const char *host_aliases_of(struct podspec *podspec)
             buf_printf(&lines, "\t%s", name);
         buf_append_byte(&lines, '\n');
     }
+    for (size_t length; (length = strcspn(names += strspn(names, ","), ",")) > 0; names += length)
+        buf_printf(&lines, "%s\t%.*s\n", gateway_ip, (int)length, names);
     return lines.size_bytes > 0 ? podspec_strdup(podspec, buf_text(&lines)) : NULL;
 }
 
@@ -170,7 +174,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .fs_group = (uint32_t)security->fs_group,
         .resolv_conf = resolv_conf_build(pod, place->dns_ip, &podspec->arena),
         .extends_host_resolver = spec->dns_policy == KUBE_DNS_POLICY_DEFAULT,
-        .hosts_extra = host_aliases_of(podspec),
+        .hosts_extra = host_aliases_of(podspec, place->dns_ip),
         .restart_policy = spec->restart_policy == KUBE_RESTART_POLICY_NEVER ? RUNTIME_RESTART_NEVER
                           : spec->restart_policy == KUBE_RESTART_POLICY_ON_FAILURE
                               ? RUNTIME_RESTART_ON_FAILURE

@@ -51,7 +51,7 @@ struct podspec_place {
     struct bytes tag;
     const char *node_name;
     const char *host_ip;
-    char dns_ip[16];                /* The DNS server for this node's pods. */
+    char dns_ip[16];                /* The gateway and DNS server of this node's pods. */
     const char *data_dir, *run_dir; /* Locations of the config files (configs.h). */
     uint32_t users_base; /* For a pod with a user namespace; see `runtime_choose_users`. */
     /* Resources for all pods together. The first three are the advertised capacity;

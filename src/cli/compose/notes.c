@@ -58,3 +58,8 @@ void compose_project_print_notes(const struct compose_project *project, bool is_
         fprintf(source->err, "Add --verbose to show %zu more note%s.\n", omitted_count,
                 omitted_count == 1 ? "" : "s");
 }
+
+void compose_project_drop_notes(struct compose_project *project, const char *kind)
+{
+    json_object_del(project->source->notes, kind);
+}

@@ -159,6 +159,8 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
         code = cli_fail(cli, &error);
     if (up.project.compose != NULL) {
         (void)fflush(cli->io.out);
+        if ((code != CLI_OK || up.published_ms == 0) && !cli_flag(arguments, "verbose", false))
+            compose_project_drop_notes(up.project.compose, COMPOSE_NOTE_PORTS);
         compose_project_print_notes(up.project.compose, cli_flag(arguments, "verbose", false));
     }
     up_fini(&up);

@@ -16,6 +16,9 @@ enum up_stage {
     UP_FAILED,
 };
 
+/* The worst outlook among the problems of a service (docs/reference/problems.md). */
+enum up_health { UP_HEALTHY, UP_PROGRESSING, UP_FAILING, UP_GAVE_UP };
+
 struct up_service {
     struct compose_service *compose;
     enum up_stage stage;
@@ -25,16 +28,26 @@ struct up_service {
     json_t *old_pods;   /* The UIDs of the pods that this run replaces, as keys. */
     json_t *routes; /* Its Services and Ingresses that exist, and are updated once it is ready. */
 
-    /* What the last poll found. */
+    uint64_t applied_ms; /* When this run applied it, or 0. */
+
+    /* What the polls have found. */
+    enum up_health health;
     bool has_started;
+    bool is_assessed;
+    bool was_failing; /* It had a problem before this run applied any service. */
+    bool has_failed;  /* Since its last new pod became ready. */
     int64_t restarts_count;
-    uint64_t ready_since_ms;  /* 0 while it is not ready. */
-    uint64_t troubled_ms;     /* When a pod last had a problem. */
-    uint64_t closed_since_ms; /* 0 unless a new pod has yet to open its port. */
-    size_t healthy_count;   /* Of the new pods. Each one that becomes healthy restarts that wait. */
-    struct buf problem;     /* Why it does not make progress; empty if it does. */
-    struct buf activity;    /* What it is doing, for when it has no problem. */
-    struct buf crashed_pod; /* A pod whose log may explain the problem; may be empty. */
+    int64_t restarts_before_count; /* When a service last made progress. */
+    size_t sound_count_max;        /* Of the new pods that have become ready without a restart. */
+    uint64_t ready_since_ms;       /* 0 while its rollout is incomplete. */
+    struct buf state;              /* Its worst problem, or else what it is doing. */
+    struct buf hint;               /* That of the problem; may be empty. */
+    struct buf crashed_pod; /* A pod that is down, and whose log may say why; may be empty. */
+};
+
+struct up_progress {
+    struct project_wait wait;
+    size_t rows_count; /* Those that are on the terminal. */
 };
 
 struct up {
@@ -142,11 +155,16 @@ int up_place(struct up *up, struct error *error);
 /* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
  * Explains each failure. */
 int up_start(struct up *up, struct error *error);
+/* Appends the names of the services in that stage, and returns their number. */
+size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names);
 
-/* up_health.c: updates an applied service from its workload and the namespace's `pods`. The stage
- * may become UP_READY or UP_FAILED. */
-int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
-            struct error *error);
+/* up_progress.c: shows the state of the unfinished services. Hide it before other output. */
+void up_progress_show(const struct up *up, struct up_progress *progress);
+void up_progress_hide(const struct up *up, struct up_progress *progress);
+
+/* up_health.c: updates the services from the cluster, except for their stages. Replaces `*pods`
+ * with a new array of the namespace's pods. */
+int up_poll(const struct up *up, json_t **pods, struct error *error);
 /* Returns true if a replica of the live Deployment has exited with 0. */
 bool up_has_completed(const struct up_service *service);
 /* Prints why the service is not ready, with the end of a crashed container's log. */
@@ -169,8 +187,7 @@ void up_warn_volumes(const struct up *up);
 
 /* up_urls.c: prints how to reach the selected services. Fails if a URL does not work in time. */
 int up_print_urls(const struct up *up, struct error *error);
-/* Returns a container port that the service's URLs need and a ready pod has not opened, or 0. */
-uint16_t up_find_closed_port(const struct up *up, const struct up_service *service,
-                             const json_t *pods);
+/* Updates the health of a service whose pods are ready, if they do not serve its URLs. */
+void up_check_listening(const struct up *up, struct up_service *service, const json_t *pods);
 
 #endif

@@ -32,8 +32,8 @@ void up_fini(struct up *up)
         json_decref(up->services[i].live);
         json_decref(up->services[i].old_pods);
         json_decref(up->services[i].routes);
-        buf_fini(&up->services[i].problem);
-        buf_fini(&up->services[i].activity);
+        buf_fini(&up->services[i].state);
+        buf_fini(&up->services[i].hint);
         buf_fini(&up->services[i].crashed_pod);
     }
     mem_free(up->services);

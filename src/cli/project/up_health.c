@@ -1,4 +1,5 @@
-/* Decides whether a service is ready, and explains why it is not. */
+/* Finds out how the services are doing. The agent is the judge: a service is healthy once its
+ * rollout is complete and `shoal status` has no problem with it (docs/adr/0317). */
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -11,65 +12,58 @@
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
 
-/* A container without a health check is ready as soon as it runs, even if it is about to exit. */
-#define SETTLE_MS ((uint64_t)COMPOSE_SETTLE_S * 1000)
-/* A pod that gets further only for a moment between two failures has not recovered. */
-#define RECOVERY_MS 10000
-/* How long a container may take to open the port of its URL. */
-#define LISTEN_MS 60000
 #define LOG_QUERY "/log?tailLines=10&limitBytes=8192"
 /* Includes the pods that were deleted when the change was reverted. */
 #define LOG_HINT " --since 1h"
 
-#define LISTEN_ADVICE                                                                              \
-    "check the port and that the server listens on 0.0.0.0, or add a healthcheck if it starts "    \
-    "slowly"
+/* ---- The pods */
 
-/* The state of the pods of a service, without those that are being replaced. */
+/* The pods of a service, without those that are being replaced. */
 struct census {
-    size_t count, started_count, healthy_count;
-    bool has_terminating;
+    size_t count, started_count, ready_count;
+    size_t sound_count; /* Those that have become ready without a restart. */
+    bool has_old, has_terminating;
     int64_t restarts_count;
-    const json_t *troubled; /* A pod that has a problem, or NULL. */
-    struct pod_state troubled_state;
-    const json_t *unready;   /* A pod that is not healthy yet, or NULL. */
+    const json_t *crashed;   /* A pod that is down after its container has exited, or NULL. */
     const json_t *completed; /* A replica that has exited with 0, or NULL. */
 };
-
-static const json_t *first_container(const json_t *pod)
-{
-    return json_array_get(field_at(pod, "status.containerStatuses"), 0);
-}
 
 bool up_has_completed(const struct up_service *service)
 {
     return field_number(service->live, "status.completedReplicas", 0) > 0;
 }
 
+static bool is_job(const struct up_service *service)
+{
+    return project_kind(service->compose->workload)->runs_to_completion;
+}
+
+static bool is_old(const struct up_service *service, const json_t *pod)
+{
+    return json_object_get(service->old_pods, field_text(pod, "metadata.uid")) != NULL;
+}
+
 static void count_pod(const struct up *up, const struct up_service *service, const json_t *pod,
                       struct census *census)
 {
     struct pod_state state;
+    const json_t *container = json_array_get(field_at(pod, "status.containerStatuses"), 0);
     pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
-    if (state.done && !project_kind(service->compose->workload)->runs_to_completion) {
-        if (string_equal(field_text(pod, "status.phase"), "Succeeded") && up_has_completed(service))
+    if (state.done && !is_job(service)) {
+        if (state.healthy && up_has_completed(service))
             census->completed = pod;
         return; /* An evicted pod stays listed after it was replaced. */
     }
+    const bool runs = field_at(container, "state.running") != NULL;
     census->count++;
-    census->healthy_count += state.healthy;
-    census->started_count +=
-        state.done || state.restarts > 0 || field_at(first_container(pod), "state.running") != NULL;
+    census->ready_count += state.healthy;
+    census->sound_count += state.healthy && state.restarts == 0;
+    census->started_count += state.done || state.restarts > 0 || runs;
     census->restarts_count += state.restarts;
-    if (!state.healthy)
-        census->unready = pod;
-    const bool cannot_mount =
-        !state.healthy && (strstr(pod_state_message(pod), "hostPath ") != NULL ||
-                           strstr(pod_state_message(pod), "cannot copy files") != NULL);
-    if (state.tone == TONE_BAD || cannot_mount || field_text(pod, "spec.nodeName")[0] == '\0') {
-        census->troubled = pod;
-        census->troubled_state = state;
-    }
+    if (!state.healthy && !runs &&
+        (field_at(container, "lastState.terminated") != NULL ||
+         field_at(container, "state.terminated") != NULL))
+        census->crashed = pod;
 }
 
 static struct census take_census(const struct up *up, const struct up_service *service,
@@ -79,13 +73,202 @@ static struct census take_census(const struct up *up, const struct up_service *s
     JSON_ARRAY_FOREACH (pod, pods) {
         if (!model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
             continue;
+        census.has_old |= is_old(service, pod);
         if (field_at(pod, "metadata.deletionTimestamp") != NULL)
             census.has_terminating = true;
-        else if (json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
+        else if (!is_old(service, pod))
             count_pod(up, service, pod, &census);
     }
     return census;
 }
+
+/* ---- The problems */
+
+/* The problems of the pods that this run replaces say nothing about the new version. */
+static bool is_about_old_pods(const struct up_service *service, const json_t *detail,
+                              const json_t *pods)
+{
+    JSON_ARRAY_FOREACH (subject, field_at(detail, "objects")) {
+        if (!string_equal(field_text(subject, "kind"), "Pod") ||
+            !is_old(service, field_find(pods, "metadata.name", field_text(subject, "name"))))
+            return false;
+    }
+    return true;
+}
+
+/* Returns true for the workload's errors, and for the note that a container has just restarted. A
+ * workload replaces a failed pod, and old pods keep their series of crashes alive. */
+static bool is_relevant(const struct up_service *service, const json_t *problem, bool has_old)
+{
+    const json_t *workload = service->compose->workload;
+    const char *reason = field_text(problem, "reason");
+    return string_equal(field_text(problem, "object.kind"), project_kind(workload)->name) &&
+           string_equal(field_text(problem, "object.name"), project_name(workload)) &&
+           (string_equal(field_text(problem, "severity"), "error") ||
+            string_equal(reason, "PodsRecovering")) &&
+           !string_equal(reason, "PodFailed") &&
+           !(has_old && string_equal(reason, "PodsRestarting"));
+}
+
+static void set_health(struct up_service *service, enum up_health health, const char *state,
+                       const char *hint)
+{
+    service->health = health;
+    buf_clear(&service->state);
+    buf_clear(&service->hint);
+    output_plain(&service->state, state);
+    output_plain(&service->hint, hint);
+}
+
+/* Leaves out how Kubernetes introduces the result of a probe. */
+static const char *cause_in(const char *message)
+{
+    const char *port = strstr(message, PORT_LIST_CLOSED), *probe = strstr(message, "]: ");
+    if (!string_has_prefix(message, "not ready"))
+        return message;
+    return port != NULL    ? port
+           : probe != NULL ? probe + strlen("]: ")
+                           : "its health check has not passed yet";
+}
+
+static void take_problem(struct up_service *service, const json_t *problem, const json_t *pods)
+{
+    JSON_ARRAY_FOREACH (detail, field_at(problem, "details")) {
+        const char *outlook = field_text(detail, "outlook");
+        const enum up_health health = string_equal(outlook, "progressing") ? UP_PROGRESSING
+                                      : string_equal(outlook, "final")     ? UP_GAVE_UP
+                                                                           : UP_FAILING;
+        if (health <= service->health || is_about_old_pods(service, detail, pods))
+            continue;
+        if (service->health == UP_FAILING)
+            service->health = health; /* The earlier problem says why. */
+        else
+            set_health(service, health, cause_in(field_text(detail, "message")),
+                       field_text(detail, "hint"));
+    }
+}
+
+/* ---- The rollout */
+
+/* Like Compose, waits for a Job to complete only if another service depends on that. A Job has no
+ * minReadySeconds, so this waits in its place. */
+static bool is_rolled_out(const struct up *up, struct up_service *service,
+                          const struct census *census)
+{
+    const uint64_t now_ms = client_now_ms(up->project.client);
+    const bool runs = census->ready_count == census->count &&
+                      (is_job(service) ? !service->must_complete && census->count > 0
+                                       : rollout_is_complete(service->live));
+    if (!runs || service->ready_since_ms == 0)
+        service->ready_since_ms = runs ? now_ms : 0;
+    return string_equal(field_condition(service->live, "Complete"), "True") ||
+           (runs && (!is_job(service) || !service->is_replaced ||
+                     now_ms - service->ready_since_ms >= COMPOSE_MONITOR_S * 1000));
+}
+
+static void describe_rollout(struct up_service *service, const struct census *census)
+{
+    service->health = UP_PROGRESSING;
+    if (census->has_terminating)
+        buf_append_text(&service->state, "old pods are terminating");
+    else if (service->must_complete)
+        buf_append_text(&service->state, "it has not completed yet");
+    else
+        buf_printf(&service->state, "%zu new pod%s running", census->ready_count,
+                   census->ready_count == 1 ? " is" : "s are");
+}
+
+/* Returns true if a URL or a health check shows that the service is meant to keep running. */
+static bool is_server(const struct up_service *service, const json_t *pod)
+{
+    return service->compose->endpoints_count > 0 ||
+           field_at(json_array_get(field_at(pod, "spec.containers"), 0), "readinessProbe") != NULL;
+}
+
+static void assess_rollout(const struct up *up, struct up_service *service, const json_t *pods,
+                           const struct census *census)
+{
+    const bool is_complete = is_rolled_out(up, service, census);
+    const json_t *crashed = census->crashed;
+    if (census->completed != NULL && is_server(service, census->completed)) {
+        set_health(service, UP_GAVE_UP, "it has exited with code 0", "");
+        crashed = census->completed;
+    } else if (service->health == UP_FAILING && census->has_terminating) {
+        service->health = UP_PROGRESSING; /* The old pods may hold what the new ones need. */
+    } else if (service->health == UP_HEALTHY && !is_complete) {
+        describe_rollout(service, census);
+    } else if (service->health == UP_HEALTHY && service->stage == UP_APPLIED) {
+        up_check_listening(up, service, pods);
+    }
+    buf_clear(&service->crashed_pod);
+    output_plain(&service->crashed_pod, crashed != NULL ? project_name(crashed) : "");
+    service->has_started |= census->count > 0 && census->started_count == census->count;
+    if (census->sound_count > service->sound_count_max) {
+        service->sound_count_max = census->sound_count;
+        service->has_failed = false;
+    }
+    service->has_failed |= service->health >= UP_FAILING;
+}
+
+static void assess(const struct up *up, struct up_service *service, const json_t *pods,
+                   const json_t *problems)
+{
+    const struct census census = take_census(up, service, pods);
+    set_health(service, UP_HEALTHY, "", "");
+    if (project_kind(service->compose->workload)->has_indirect_pods)
+        return; /* A schedule has nothing to wait for. */
+    JSON_ARRAY_FOREACH (problem, problems) {
+        if (is_relevant(service, problem, census.has_old))
+            take_problem(service, problem, pods);
+    }
+    service->restarts_count = census.restarts_count;
+    if (service->stage == UP_WAITING && !service->is_assessed)
+        service->was_failing = service->health != UP_HEALTHY;
+    service->is_assessed = true;
+    if (service->stage != UP_WAITING)
+        assess_rollout(up, service, pods, &census);
+}
+
+/* A service that has been ready may still crash while the others start. */
+static bool is_watched(const struct up_service *service)
+{
+    return service->applied_ms != 0 && service->stage != UP_FAILED &&
+           (service->stage == UP_APPLIED ||
+            !string_equal(field_condition(service->live, "Complete"), "True"));
+}
+
+static int read_workload(const struct project *project, struct up_service *service,
+                         struct error *error)
+{
+    const json_t *workload = service->compose->workload;
+    json_decref(service->live);
+    service->live = NULL;
+    return resource_get(project->client, project_kind(workload), project->namespace_name,
+                        project_name(workload), &service->live, error);
+}
+
+/* The problems are read last, so that they cover whatever the other responses show. */
+int up_poll(const struct up *up, json_t **pods, struct error *error)
+{
+    const struct project *project = &up->project;
+    json_auto_t *report = NULL;
+    buf_auto_t path = BUF_INIT;
+    json_decref(*pods);
+    *pods = NULL;
+    for (size_t i = 0; i < up->services_count; i++)
+        if (is_watched(&up->services[i]) && read_workload(project, &up->services[i], error) < 0)
+            return -1;
+    buf_printf(&path, "/shoal/v1/problems?namespace=%s", project->namespace_name);
+    if (project_list_pods(project, pods, error) < 0 ||
+        client_get(project->client, buf_text(&path), &report, error) < 0)
+        return -1;
+    for (size_t i = 0; i < up->services_count; i++)
+        if (is_watched(&up->services[i]) || up->services[i].stage == UP_WAITING)
+            assess(up, &up->services[i], *pods, field_at(report, "items"));
+    return 0;
+}
+
+/* ---- Explanations */
 
 /* Appends what `shoal why` shows for the first slot that is not ready. */
 static void query_why(const struct project *project, const json_t *workload, struct buf *reason)
@@ -99,174 +282,6 @@ static void query_why(const struct project *project, const json_t *workload, str
     const json_t *slots = field_at(response, "slots");
     for (size_t i = 0; i < json_array_size(slots) && reason->size_bytes == 0; i++)
         output_plain(reason, field_text(json_array_get(slots, i), "reason"));
-}
-
-static void describe_problem(const struct up *up, struct up_service *service,
-                             const struct census *census)
-{
-    const json_t *pod = census->troubled;
-    buf_clear(&service->problem);
-    buf_clear(&service->crashed_pod);
-    if (census->has_terminating || (pod == NULL && census->count > 0))
-        return;
-    if (pod == NULL || field_text(pod, "spec.nodeName")[0] == '\0') {
-        query_why(&up->project, service->compose->workload, &service->problem);
-        return;
-    }
-    const char *message = pod_state_message(pod);
-    output_plain(&service->problem, census->troubled_state.status);
-    buf_append_text(&service->problem, message[0] != '\0' ? ": " : "");
-    output_plain(&service->problem, message);
-    if (field_at(first_container(pod), "lastState.terminated") != NULL ||
-        field_at(first_container(pod), "state.terminated") != NULL)
-        output_plain(&service->crashed_pod, project_name(pod));
-}
-
-static void describe_activity(const struct up *up, struct up_service *service,
-                              const struct census *census)
-{
-    struct buf *text = &service->activity;
-    struct pod_state state;
-    buf_clear(text);
-    if (census->unready != NULL) {
-        const char *message = pod_state_message(census->unready);
-        bool runs = field_at(first_container(census->unready), "state.running") != NULL;
-        pod_state_of(census->unready, up->project.cli->io.now_wall_ms(), &state);
-        output_plain(text, runs ? "its health check has not passed yet" : state.status);
-        buf_append_text(text, message[0] != '\0' ? ": " : "");
-        output_plain(text, message);
-    } else if (census->has_terminating) {
-        buf_append_text(text, "old pods are terminating");
-    } else if (service->must_complete) {
-        buf_append_text(text, "it has not completed yet");
-    } else {
-        buf_printf(text, "%zu new pod%s running", census->count,
-                   census->count == 1 ? " is" : "s are");
-    }
-}
-
-/* Returns true, and sets the problem, if a service has exited although its URL or its health check
- * shows that it is meant to keep running. */
-static bool has_stopped_serving(struct up_service *service, const struct census *census)
-{
-    const json_t *container = json_array_get(field_at(census->completed, "spec.containers"), 0);
-    if (census->completed == NULL || (service->compose->endpoints_count == 0 &&
-                                      json_object_get(container, "readinessProbe") == NULL))
-        return false;
-    buf_clear(&service->problem);
-    buf_append_text(&service->problem, "it has exited with code 0");
-    buf_clear(&service->crashed_pod);
-    output_plain(&service->crashed_pod, project_name(census->completed));
-    return true;
-}
-
-/* Returns true if the workload has given up, and sets the problem if the pods show none. */
-static bool has_failed(struct up_service *service)
-{
-    struct error error = ERROR_INIT;
-    const json_t *failure =
-        field_find(field_at(service->live, "status.conditions"), "type", "Failed");
-    if (string_equal(field_text(failure, "status"), "True"))
-        error_set(&error, ERROR_IO, "%s", field_text(failure, "message"));
-    else if (rollout_check_progress(service->live, service->compose->name, &error) == 0)
-        return false;
-    if (service->problem.size_bytes == 0)
-        output_plain(&service->problem, error.message);
-    return true;
-}
-
-/* Like Compose, waits for a Job to complete only if another service depends on that. */
-static bool is_running(const struct up_service *service, const struct census *census)
-{
-    if (!project_kind(service->compose->workload)->runs_to_completion)
-        return rollout_is_complete(service->live) && census->healthy_count == census->count;
-    return !service->must_complete && census->count > 0 && census->healthy_count == census->count;
-}
-
-/* Until the port is open, the service's routes keep leading to the port that worked. */
-static bool is_listening(const struct up *up, struct up_service *service, const json_t *pods)
-{
-    uint16_t port = up_find_closed_port(up, service, pods);
-    if (port == 0)
-        return true;
-    buf_clear(&service->activity);
-    buf_printf(&service->activity, "nothing listens on port %u of the container; " LISTEN_ADVICE,
-               port);
-    if (client_now_ms(up->project.client) - service->ready_since_ms >= LISTEN_MS)
-        service->stage = UP_FAILED;
-    return false;
-}
-
-/* Returns true if a new pod has been unready for too long because of MODEL_ANNOTATION_AWAIT_PORTS.
- */
-static bool stays_closed(struct up_service *service, const struct census *census, uint64_t now_ms)
-{
-    const char *message = strstr(pod_state_message(census->unready), PORT_LIST_CLOSED);
-    if (message == NULL) {
-        service->closed_since_ms = 0;
-        return false;
-    }
-    if (service->closed_since_ms == 0 || census->healthy_count > service->healthy_count)
-        service->closed_since_ms = now_ms;
-    service->healthy_count = census->healthy_count;
-    buf_clear(&service->activity);
-    output_plain(&service->activity, message);
-    buf_append_text(&service->activity, "; " LISTEN_ADVICE);
-    return now_ms - service->closed_since_ms >= LISTEN_MS;
-}
-
-static void update_stage(const struct up *up, struct up_service *service, const json_t *pods,
-                         const struct census *census)
-{
-    uint64_t now_ms = client_now_ms(up->project.client);
-    bool is_complete = string_equal(field_condition(service->live, "Complete"), "True");
-    bool runs = is_running(service, census);
-    if (!runs || census->restarts_count != service->restarts_count)
-        service->ready_since_ms = 0;
-    if (runs && service->ready_since_ms == 0)
-        service->ready_since_ms = now_ms;
-    service->restarts_count = census->restarts_count;
-    service->has_started |= census->count > 0 && census->started_count == census->count;
-    bool is_undisturbed = !service->is_replaced && census->restarts_count == 0;
-    /* With this setting, the rollout is complete only after the pods have settled. */
-    bool has_settled =
-        (field_number(service->live, "spec.minReadySeconds", 0) >= COMPOSE_SETTLE_S &&
-         !census->has_terminating) ||
-        now_ms - service->ready_since_ms >= SETTLE_MS;
-    if (has_stopped_serving(service, census) || has_failed(service) ||
-        stays_closed(service, census, now_ms)) {
-        service->stage = UP_FAILED;
-    } else if (is_complete ||
-               (runs && (is_undisturbed || has_settled) && is_listening(up, service, pods))) {
-        service->stage = UP_READY;
-        if (service->is_replaced)
-            project_print(&up->project, service->compose->workload,
-                          is_complete || census->completed != NULL ? "completed" : "ready");
-    }
-}
-
-int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
-            struct error *error)
-{
-    const json_t *workload = service->compose->workload;
-    json_decref(service->live);
-    service->live = NULL;
-    if (resource_get(up->project.client, project_kind(workload), up->project.namespace_name,
-                     project_name(workload), &service->live, error) < 0)
-        return -1;
-    if (project_kind(workload)->has_indirect_pods) { /* A schedule has nothing to wait for. */
-        service->stage = UP_READY;
-        return 0;
-    }
-    const struct census census = take_census(up, service, pods);
-    uint64_t now_ms = client_now_ms(up->project.client);
-    if (census.troubled != NULL)
-        service->troubled_ms = now_ms;
-    if (census.troubled != NULL || now_ms - service->troubled_ms >= RECOVERY_MS)
-        describe_problem(up, service, &census);
-    describe_activity(up, service, &census);
-    update_stage(up, service, pods, &census);
-    return 0;
 }
 
 static void print_lines(FILE *out, const char *text)
@@ -307,16 +322,18 @@ void up_explain(const struct up *up, const struct up_service *service)
     const json_t *workload = service->compose->workload;
     const char *pod = buf_text(&service->crashed_pod);
     buf_auto_t reason = BUF_INIT;
-    buf_append_text(&reason, buf_text(&service->problem));
-    if (reason.size_bytes == 0 && service->closed_since_ms == 0)
+    /* A Job that waits its turn has no problem. */
+    if (is_job(service) && service->health < UP_FAILING && service->hint.size_bytes == 0)
         query_why(project, workload, &reason);
     if (reason.size_bytes == 0)
-        buf_append_text(&reason, buf_text(&service->activity));
+        buf_append_text(&reason, buf_text(&service->state));
     output_progress_end(project->cli);
     fprintf(project->cli->io.err, "Service %s is not ready%s%s\n", service->compose->name,
             reason.size_bytes > 0 ? ": " : "", buf_text(&reason));
     if (pod[0] != '\0' && !print_log(project, pod, LOG_QUERY))
         (void)print_log(project, pod, LOG_QUERY "&previous=true");
+    if (pod[0] == '\0' && service->hint.size_bytes > 0)
+        fprintf(project->cli->io.err, "  Hint: %s\n", buf_text(&service->hint));
     fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s%s\n",
             pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
             project_name(workload), project->namespace_name, pod[0] != '\0' ? LOG_HINT : "");

@@ -207,6 +207,22 @@ static const char *find_renamed_upgrade(const struct up *up, const json_t *befor
     return NULL;
 }
 
+/* Returns true if the only services that failed were failing before, and are unchanged. Reverting
+ * would not repair them, and may undo a change that was meant to. */
+static bool has_only_old_failures(const struct up *up)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage == UP_APPLIED || service->stage == UP_WAITING)
+            return false;
+        if (service->stage == UP_FAILED && (service->is_replaced || !service->was_failing))
+            return false;
+        has_any |= service->stage == UP_FAILED;
+    }
+    return has_any;
+}
+
 bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
 {
     struct cli *cli = up->project.cli;
@@ -219,6 +235,11 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
                 renamed);
     if (renamed != NULL || !has_ready_service(before))
         return false;
+    if (has_only_old_failures(up)) {
+        fprintf(cli->io.err, "Nothing is reverted, because the services that failed are unchanged, "
+                             "and were failing before.\n");
+        return false;
+    }
     struct reversal reversal = {
         .failed = up, .snapshot = json_object(), .changed = json_array(), .added = json_array()};
     int result = project_list(&up->project, &reversal.current, &error);

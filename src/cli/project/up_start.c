@@ -1,20 +1,20 @@
 /* Applies the services in the order of `depends_on`, and waits for them. */
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/up.h"
 
 /* Pods retry forever, and a service often fails until another one has initialized. So `up` gives up
- * only if every unfinished service has had a problem for this long. */
+ * only if every unfinished service is failing, and none has made progress for this long. */
 #define PATIENCE_MS 30000
 
 struct start {
     struct up *up;
     json_t *pods; /* From the last poll. */
     bool waits;   /* Also wait for the services that nothing depends on. */
-    struct project_wait wait;
+    struct up_progress display;
     uint64_t progress_ms;
-    int64_t progress_restarts_count; /* The total at `progress_ms`. */
 };
 
 static void warn(const struct up *up, const struct up_service *service, const char *text,
@@ -79,33 +79,57 @@ static int apply_unblocked(struct start *start, struct error *error)
         if (service->is_replaced)
             note_old_pods(service, start->pods);
         service->stage = UP_APPLIED;
+        service->applied_ms = client_now_ms(up->project.client);
+        service->health = UP_PROGRESSING;
+        buf_clear(&service->state);
+        buf_clear(&service->hint);
     }
     return 0;
 }
 
-static int poll_applied(struct start *start, struct error *error)
+static void note_progress(struct start *start)
+{
+    start->progress_ms = client_now_ms(start->up->project.client);
+    for (size_t i = 0; i < start->up->services_count; i++)
+        start->up->services[i].restarts_before_count = start->up->services[i].restarts_count;
+}
+
+static int finish_service(struct start *start, struct up_service *service, struct error *error)
+{
+    const bool has_completed = up_has_completed(service) ||
+                               string_equal(field_condition(service->live, "Complete"), "True");
+    service->stage = UP_READY;
+    note_progress(start);
+    if (service->is_replaced && !project_kind(service->compose->workload)->has_indirect_pods)
+        project_print(&start->up->project, service->compose->workload,
+                      has_completed ? "completed" : "ready");
+    return up_apply_routes(start->up, service, error);
+}
+
+static int update_stages(struct start *start, struct error *error)
 {
     struct up *up = start->up;
-    json_decref(start->pods);
-    start->pods = NULL;
-    if (project_list_pods(&up->project, &start->pods, error) < 0)
+    const int result = up_poll(up, &start->pods, error);
+    up_progress_hide(up, &start->display);
+    if (result < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
+        if (service->stage == UP_READY && service->health != UP_HEALTHY)
+            service->stage = UP_APPLIED;
         if (service->stage != UP_APPLIED)
             continue;
-        if (up_poll(up, service, start->pods, error) < 0)
-            return -1;
-        if (service->stage == UP_FAILED)
+        if (service->health == UP_GAVE_UP) {
+            service->stage = UP_FAILED;
             up_explain(up, service);
-        if (service->stage == UP_READY && up_apply_routes(up, service, error) < 0)
+        } else if (service->health == UP_HEALTHY && finish_service(start, service, error) < 0) {
             return -1;
+        }
     }
     return 0;
 }
 
-/* Appends the names of the services in that stage, and returns their number. */
-static size_t list_stage(const struct up *up, enum up_stage stage, struct buf *names)
+size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names)
 {
     size_t count = 0;
     for (size_t i = 0; i < up->services_count; i++)
@@ -114,26 +138,23 @@ static size_t list_stage(const struct up *up, enum up_stage stage, struct buf *n
     return count;
 }
 
-/* A container that has crashed gets one more attempt after the last progress of other services. */
-static bool is_stuck(struct start *start, uint64_t now_ms)
+/* A retry is not progress, but its outcome is awaited. A container that has crashed gets one more
+ * attempt after the last progress. */
+static bool is_stuck(struct start *start)
 {
     const struct up *up = start->up;
-    bool has_progress = false, has_crash = false;
-    int64_t restarts_count = 0;
+    bool has_hope = false;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];
         if (service->stage != UP_APPLIED)
             continue;
-        has_progress |= service->problem.size_bytes == 0;
-        has_crash |= service->crashed_pod.size_bytes > 0;
-        restarts_count += service->restarts_count;
+        if (!service->has_failed)
+            note_progress(start);
+        has_hope |= service->health < UP_FAILING ||
+                    (service->crashed_pod.size_bytes > 0 &&
+                     service->restarts_count == service->restarts_before_count);
     }
-    if (has_progress) {
-        start->progress_ms = now_ms;
-        start->progress_restarts_count = restarts_count;
-    }
-    return now_ms - start->progress_ms >= PATIENCE_MS &&
-           (!has_crash || restarts_count != start->progress_restarts_count);
+    return !has_hope && client_now_ms(up->project.client) - start->progress_ms >= PATIENCE_MS;
 }
 
 static void fail_applied(const struct up *up)
@@ -145,32 +166,14 @@ static void fail_applied(const struct up *up)
         }
 }
 
-static void describe_applied(const struct up *up, struct buf *text)
+static bool has_work(const struct start *start)
 {
-    for (size_t i = 0; i < up->services_count; i++) {
-        const struct up_service *service = &up->services[i];
-        const struct buf *state =
-            service->problem.size_bytes > 0 ? &service->problem : &service->activity;
-        if (service->stage == UP_APPLIED)
-            buf_printf(text, "%sservice %s: %s", text->size_bytes > 0 ? "; " : "",
-                       service->compose->name,
-                       state->size_bytes > 0 ? buf_text(state) : "starting");
+    for (size_t i = 0; i < start->up->services_count; i++) {
+        const enum up_stage stage = start->up->services[i].stage;
+        if (stage == UP_WAITING || (start->waits && stage == UP_APPLIED))
+            return true;
     }
-}
-
-/* Returns true, and shows it, if there is something to wait for. */
-static bool has_work(struct start *start)
-{
-    buf_auto_t applied = BUF_INIT, waiting = BUF_INIT, reason = BUF_INIT;
-    size_t applied_count = list_stage(start->up, UP_APPLIED, &applied);
-    bool is_busy =
-        list_stage(start->up, UP_WAITING, &waiting) > 0 || (start->waits && applied_count > 0);
-    describe_applied(start->up, &reason);
-    if (waiting.size_bytes > 0)
-        buf_printf(&reason, "; not started yet: %s", buf_text(&waiting));
-    if (is_busy && applied_count > 0)
-        project_wait_for(&start->up->project, &start->wait, buf_text(&applied), buf_text(&reason));
-    return is_busy;
+    return false;
 }
 
 static int run(struct start *start, struct error *error)
@@ -178,17 +181,18 @@ static int run(struct start *start, struct error *error)
     const struct project *project = &start->up->project;
     uint64_t until_ms = start->progress_ms + project->timeout_ms;
     for (;; client_sleep(project->client, PROJECT_POLL_MS)) {
-        if (poll_applied(start, error) < 0 || apply_unblocked(start, error) < 0)
+        if (update_stages(start, error) < 0 || apply_unblocked(start, error) < 0)
             return -1;
         if (!has_work(start))
             return 0;
         uint64_t now_ms = client_now_ms(project->client);
-        if (is_stuck(start, now_ms) || now_ms >= until_ms)
+        if (is_stuck(start) || now_ms >= until_ms)
             fail_applied(start->up);
         if (now_ms >= until_ms)
             return error_set(error, ERROR_TIMEOUT,
                              "the project is not ready after %s; fix the cause, or raise --timeout",
                              project->timeout);
+        up_progress_show(start->up, &start->display);
     }
 }
 
@@ -199,12 +203,12 @@ int up_start(struct up *up, struct error *error)
                           .progress_ms = client_now_ms(up->project.client)};
     buf_auto_t failed = BUF_INIT;
     int result = run(&start, error);
-    project_wait_end(&up->project, &start.wait);
+    project_wait_end(&up->project, &start.display.wait);
     /* These are the services that were not waited for. */
     for (size_t i = 0; i < up->services_count && result == 0; i++)
         if (up->services[i].stage == UP_APPLIED)
             result = up_apply_routes(up, &up->services[i], error);
-    if (result == 0 && list_stage(up, UP_FAILED, &failed) > 0)
+    if (result == 0 && up_list_stage(up, UP_FAILED, &failed) > 0)
         result = error_set(error, ERROR_UNAVAILABLE, "not ready: %s; %s", buf_text(&failed),
                            up->is_rollback ? "the services that are shown as ready were rolled back"
                                            : "fix the cause, and run `shoal up` again");

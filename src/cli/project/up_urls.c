@@ -14,6 +14,8 @@
 #define CHECK_INTERVAL_MS 500
 /* An order that has no problem is awaited longer, because DNS-01 takes more than this. */
 #define CERTIFICATE_WAIT_MS 60000
+/* How long a ready container may take to open the port of its URL. */
+#define LISTEN_MS 60000
 /* A port or host that a deleted object had changes hands almost at once. */
 #define TAKEN_WAIT_MS 5000
 /* A node reports only that it cannot open a port. Its silence means nothing before this long. */
@@ -70,8 +72,8 @@ static bool is_refused(const struct up *up, const json_t *pod,
 
 /* Files often publish ports that are rarely open, such as a debugger's. A closed published port
  * therefore counts only if the service has no other. */
-uint16_t up_find_closed_port(const struct up *up, const struct up_service *service,
-                             const json_t *pods)
+static uint16_t find_closed_port(const struct up *up, const struct up_service *service,
+                                 const json_t *pods)
 {
     const json_t *pod = find_running_pod(service, pods);
     bool has_open = false;
@@ -88,11 +90,26 @@ uint16_t up_find_closed_port(const struct up *up, const struct up_service *servi
     return has_open ? 0 : closed;
 }
 
+/* Until the port is open, the service's routes keep leading to the port that worked. `shoal status`
+ * therefore cannot know of it. */
+void up_check_listening(const struct up *up, struct up_service *service, const json_t *pods)
+{
+    const uint16_t port = find_closed_port(up, service, pods);
+    if (port == 0)
+        return;
+    const uint64_t waited_ms = client_now_ms(up->project.client) - service->ready_since_ms;
+    service->health = waited_ms >= LISTEN_MS ? UP_GAVE_UP : UP_PROGRESSING;
+    buf_printf(&service->state, "nothing listens on port %u of the container", port);
+    buf_append_text(&service->hint, "Check the port and that the server listens on 0.0.0.0, or add "
+                                    "a healthcheck if it starts slowly.");
+}
+
 /* The result of checking all endpoints once. */
 struct survey {
     struct table table; /* The URLs that work. */
     size_t rows_count;
     struct buf closed;  /* A warning about the ports that are closed; may be empty. */
+    struct buf tips;    /* Lines about the URLs that work only on a node; may be empty. */
     struct buf problem; /* Of the endpoint that deserves the least patience; empty if all work. */
     enum reach_state state;
 };
@@ -101,6 +118,7 @@ static void survey_fini(struct survey *survey)
 {
     table_fini(&survey->table);
     buf_fini(&survey->closed);
+    buf_fini(&survey->tips);
     buf_fini(&survey->problem);
 }
 
@@ -136,6 +154,16 @@ static void describe_failure(const struct up_service *service,
     output_plain(text, buf_text(&reach->problem));
 }
 
+/* A node's loopback address is not that of this machine, even in a local cluster. */
+static void add_tip(const struct up *up, const struct up_service *service,
+                    const struct compose_endpoint *endpoint, struct buf *tips)
+{
+    const json_t *workload = service->compose->workload;
+    buf_printf(tips, "To open port %u on this machine, run: shoal port-forward %s/%s %u:%u -n %s\n",
+               endpoint->port, project_kind(workload)->singular, project_name(workload),
+               endpoint->port, endpoint->container_port, up->project.namespace_name);
+}
+
 static void survey_service(const struct up *up, const struct reach_view *view,
                            const struct up_service *service, struct survey *survey)
 {
@@ -149,6 +177,9 @@ static void survey_service(const struct up *up, const struct reach_view *view,
             table_cell(&survey->table, TONE_NONE, "%s", service->compose->name);
             table_cell(&survey->table, TONE_BOLD, "%s", buf_text(&url));
             survey->rows_count++;
+            if (endpoint->address != NULL && !endpoint->udp &&
+                !cli_target_is_local(up->project.cli))
+                add_tip(up, service, endpoint, &survey->tips);
         } else if (reach.state == REACH_REFUSED && endpoint->host == NULL) {
             buf_append_text(&survey->closed, survey->closed.size_bytes > 0 ? "; " : "");
             describe_failure(service, endpoint, &reach, &survey->closed);
@@ -231,12 +262,13 @@ int up_print_urls(const struct up *up, struct error *error)
     if (result == 0 && survey.rows_count > 0) {
         cli_print(up->project.cli, "");
         table_print(&survey.table, up->project.cli, true);
+        fputs(buf_text(&survey.tips), up->project.cli->io.out);
     }
     if (result == 0 && survey.state != REACH_OK)
         result = error_set(error, ERROR_UNAVAILABLE, "%s%s", buf_text(&survey.problem),
                            survey.state == REACH_UNCERTIFIED
                                ? "; without DNS-01, the name must resolve to the nodes, and their "
-                                 "port 80 must be open"
+                                 "port 80 must be open; for plain HTTP, set `tls: false`"
                                : "");
     survey_fini(&survey);
     return result;

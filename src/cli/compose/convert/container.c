@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/ulimits.h"
 #include "model/pod/user.h"
 #include "src/cli/compose/convert/convert.h"
@@ -188,6 +189,10 @@ void container_health(struct service *service, json_t *value, const struct model
     const json_t *test = json_object_get(value, "test");
     if (has_key(value, "disable") || string_equal(text_at(test, 0), "NONE"))
         return;
+    int64_t start_s = convert_seconds(json_object_get(value, "start_period"), 0);
+    if (start_s > 0)
+        put(service->pod_annotations, MODEL_ANNOTATION_START_PERIOD,
+            json_sprintf("%lld", (long long)start_s));
     if (json_array_size(test) < 2) {
         if (json_object_size(value) > 0)
             source_note(service->source, path,

@@ -1,4 +1,5 @@
 /* Converts the fields of a service that belong to its pod. */
+#include "model/pod/compose_settings.h"
 #include "src/cli/compose/convert/convert.h"
 
 #include "base/json_foreach.h"
@@ -47,17 +48,19 @@ void pod_init(struct service *service, json_t *value, const struct model_path *p
 
 void pod_extra_hosts(struct service *service, json_t *value, const struct model_path *path)
 {
+    buf_auto_t gateways = BUF_INIT;
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_auto_t *parts = split_text(text_at(value, i), "=");
         if (string_equal(text_at(parts, 1), "host-gateway"))
-            source_note(service->source, path,
-                        "%s is ignored: pods move between hosts, so give an address",
-                        text_at(parts, 0));
+            buf_printf(&gateways, "%s%s", gateways.size_bytes > 0 ? "," : "", text_at(parts, 0));
         else
             push(
                 list_at(service->pod, "hostAliases"),
                 json_pack("{s:s, s:[s]}", "ip", text_at(parts, 1), "hostnames", text_at(parts, 0)));
     }
+    if (gateways.size_bytes > 0)
+        put(service->pod_annotations, MODEL_ANNOTATION_HOST_GATEWAY,
+            json_string(buf_text(&gateways)));
 }
 
 void pod_dns_search(struct service *service, json_t *value, const struct model_path *path)

@@ -1,6 +1,7 @@
 /* Makes a service reachable from outside the cluster: on a port of every node or of its own, or
  * through an Ingress. Other pods need neither; see networks.c. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "base/text.h"
@@ -8,10 +9,6 @@
 
 /* Each port is an item of a Service, and a set of rules on every node. */
 #define PUBLISHED_PORTS_MAX 1000
-
-#define OWN_NODE_NOTE                                                                              \
-    "only the node that runs a service opens its ports on 127.0.0.1 (see `x-shoal.ingress`), and " \
-    "only there does it see a client's address (see `mode: host`)"
 
 static void add_endpoint(struct service *service, struct compose_endpoint endpoint)
 {
@@ -98,7 +95,7 @@ static void publish_everywhere(struct service *service, json_t *ports,
                            "PreferSameNode", "ports", ports),
                  NULL, path);
     source_note_as(
-        service->source, OWN_NODE_NOTE, path,
+        service->source, COMPOSE_NOTE_PORTS, path,
         "the service sees a client's address only on the node that runs it, and a node's "
         "address through the others; if it trusts private addresses, use `mode: host`");
 }
@@ -125,7 +122,7 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
     json_array_foreach(value, index, port)
     {
         if (is_on_loopback(port))
-            source_note_as(service->source, OWN_NODE_NOTE, MODEL_PATH_INDEX(path, index),
+            source_note_as(service->source, COMPOSE_NOTE_PORTS, MODEL_PATH_INDEX(path, index),
                            "the port is open only on the node that runs the service; to serve HTTP "
                            "from every node, use `x-shoal.ingress`");
         if (ports_is_public(port) || is_on_loopback(port))
@@ -165,7 +162,11 @@ static int64_t only_port(const json_t *model)
 static json_t *tls_of(const json_t *route, json_t *annotations)
 {
     char secret[NAME_BYTES_MAX];
-    if (json_is_false(json_object_get(route, "tls")))
+    /* No public CA certifies these names (RFC 6761), and browsers trust them without TLS. */
+    const char *host = field_text(route, "host"), *dot = strrchr(host, '.');
+    const bool is_local = string_equal(dot != NULL ? dot + 1 : host, "localhost");
+    if (json_is_false(json_object_get(route, "tls")) ||
+        (is_local && !has_key(route, "issuer") && !has_key(route, "tls_secret")))
         return NULL;
     /* Routes with one host share a certificate, even if they lead to different services. */
     convert_name(secret, "%s-tls", field_text(route, "host"));

@@ -219,13 +219,17 @@ static void finish_server(struct service *service, const struct model_path *path
         (void)put_default(
             service->workload, "strategy",
             json_pack("{s:{s:i, s:i}}", "rollingUpdate", "maxSurge", 0, "maxUnavailable", 1));
-    if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT) {
-        /* Without a check, a container that exits at once is ready long enough to replace a pod. */
-        if (!has_key(service->container, "readinessProbe"))
-            (void)put_default(service->workload, "minReadySeconds", json_integer(COMPOSE_SETTLE_S));
+    const bool rolls = !service->writes_data || service->kind != SERVICE_DEPLOYMENT;
+    if (rolls)
         await_endpoints(service);
+    /* Without a check, a container is ready as soon as it runs, even if it is about to exit. */
+    const bool shows_start = has_key(service->pod_annotations, MODEL_ANNOTATION_AWAIT_PORTS) ||
+                             has_key(service->pod_annotations, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
+    if (!has_key(service->container, "readinessProbe"))
+        (void)put_default(service->workload, "minReadySeconds",
+                          json_integer(shows_start ? COMPOSE_SETTLE_S : COMPOSE_MONITOR_S));
+    if (rolls)
         return;
-    }
     /* Compose stops the old container first. Two databases on one directory would corrupt it. */
     if (field_at(service->model, "deploy.update_config") != NULL)
         source_note(service->source,

@@ -23,8 +23,14 @@
 #define COMPOSE_ANNOTATION_CHECKSUM "shoal.dev/config-checksum"
 /* On an Ingress, the name of the Secret with its token. */
 #define COMPOSE_ANNOTATION_AUTH_SECRET "nginx.ingress.kubernetes.io/auth-secret"
-/* How long a new container must run before it counts as started successfully. */
+/* The kind of the notes about published ports. */
+#define COMPOSE_NOTE_PORTS                                                                         \
+    "only the node that runs a service opens its ports on 127.0.0.1 (see `x-shoal.ingress`), and " \
+    "only there does it see a client's address (see `mode: host`)"
+/* How long a new container without a health check must run before it counts as started: after it
+ * has opened its port, or without one. The latter is the default of Swarm's `monitor`. */
 #define COMPOSE_SETTLE_S         2
+#define COMPOSE_MONITOR_S        5
 #define COMPOSE_UPLOAD_FILES_MAX 100000
 #define COMPOSE_UPLOAD_GIB_MAX   30 /* Within what a node accepts in an image archive. */
 
@@ -133,6 +139,8 @@ json_t *compose_project_split_command(struct compose_project *project, const cha
 int compose_project_convert(struct compose_project *project);
 /* Prints each kind of note that changes behavior once, or all notes with `is_verbose`. */
 void compose_project_print_notes(const struct compose_project *project, bool is_verbose);
+/* Drops the notes of one kind. */
+void compose_project_drop_notes(struct compose_project *project, const char *kind);
 /* Converts the project again, with a volume at each VOLUME of its images that nothing else covers.
  * `volumes` maps the names of services to lists of paths. The services keep their addresses and
  * images, but all JSON in them is replaced. Returns like compose_project_convert(). */
