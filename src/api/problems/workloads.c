@@ -178,7 +178,7 @@ void diagnose_assignments(struct problem_scan *scan)
                 add_pod(scan, pods_present(scan->api, &assignment), finding);
         } else {
             diagnose_update(scan, &assignment, base);
-            if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING)
+            if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && crashes_key == NULL)
                 diagnose_recovery(scan, &assignment, base);
         }
         if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)

@@ -15,6 +15,7 @@
 #define DAY_S      86400
 #define CRONJOBS   "/apis/batch/v1/namespaces/default/cronjobs"
 #define JOBS       "/apis/batch/v1/namespaces/default/jobs"
+#define RECOVERING "namespace/default/deployment/web/PodsRecovering"
 #define RESTARTING "namespace/default/deployment/web/PodsRestarting"
 #define NOT_READY  "namespace/default/deployment/web/PodsNotReady"
 #define FAILING    "namespace/default/cronjob/c/CronJobFailing"
@@ -185,7 +186,7 @@ START_TEST(a_daily_oom_kill_is_one_alert_although_the_pod_is_replaced)
 {
     deploy();
     crash_after(DAY_S, "OOMKilled", 0);
-    EXPECT_PROBLEMS("");
+    EXPECT_PROBLEMS(RECOVERING " ");
     for (int day = 0; day < 3; day++) {
         replace_pod();
         crash_after(DAY_S, "OOMKilled", 0);
@@ -215,14 +216,14 @@ START_TEST(a_rollout_ends_the_problem_until_the_new_pods_crash_too)
     deploy();
     for (int i = 0; i < 3; i++)
         crash_after(DAY_S, "Error", 0);
-    EXPECT_PROBLEMS(RESTARTING " ");
+    EXPECT_PROBLEMS(RESTARTING " " RECOVERING " ");
     patch(DEPLOYMENTS "/web",
           "{\"spec\":{\"template\":{\"metadata\":{\"labels\":{\"v\":\"2\"}}}}}");
     take_new_pod();
     run(MINUTE_S);
     EXPECT_PROBLEMS("");
     crash_after(HOUR_S, "Error", 0);
-    EXPECT_PROBLEMS(RESTARTING " ");
+    EXPECT_PROBLEMS(RESTARTING " " RECOVERING " ");
     patch(DEPLOYMENTS "/web", "{\"spec\":{\"replicas\":0}}");
     run(MINUTE_S);
     EXPECT_PROBLEMS("");
@@ -239,6 +240,7 @@ START_TEST(some_restarts_leave_no_problem)
     deploy();
     for (int i = 0; i < 4; i++)
         crash_after(harmless[_i].run_s, harmless[_i].reason, 5);
+    run(MINUTE_S); /* Until then, the container is recovering. */
     EXPECT_PROBLEMS("");
 }
 END_TEST

@@ -589,6 +589,7 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
         {.status = 200, .body = tenant_revisions},
         {.request = APPLY "&asEditorOf=default", .status = 200, .body = "{}"},
         NOTHING, /* Pods. */
+        NOTHING, /* Problems. */
         NOTHING, /* Events about mounts. */
         NOTHING, /* Events about kept files. */
         NOTHING, /* The collection begins. */
