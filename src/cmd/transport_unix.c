@@ -59,7 +59,7 @@ static int explain_connect(const char *path, int status, struct error *error)
     if (status == UV_ENOENT || status == UV_ECONNREFUSED)
         return error_set(error, ERROR_UNAVAILABLE,
                          "no agent is listening at unix:%s: is `shoal agent` running? To start a "
-                         "cluster on this machine, run `sudo shoal local up`. For a remote "
+                         "cluster on this host, run `sudo shoal local up`. For a remote "
                          "cluster, see `shoal help kubeconfig merge`",
                          path);
     return error_set(error, ERROR_UNAVAILABLE, "cannot connect to unix:%s: %s", path,

@@ -155,12 +155,12 @@ int up_place(struct up *up, struct error *error);
 /* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
  * Explains each failure. */
 int up_start(struct up *up, struct error *error);
-/* Appends the names of the services in that stage, and returns their number. */
-size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names);
 
 /* up_progress.c: shows the state of the unfinished services. Hide it before other output. */
 void up_progress_show(const struct up *up, struct up_progress *progress);
 void up_progress_hide(const struct up *up, struct up_progress *progress);
+/* Appends the names of the services in that stage, and returns their number. */
+size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names);
 
 /* up_health.c: updates the services from the cluster, except for their stages. Replaces `*pods`
  * with a new array of the namespace's pods. */

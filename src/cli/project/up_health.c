@@ -89,8 +89,7 @@ static bool is_about_old_pods(const struct up_service *service, const json_t *de
                               const json_t *pods)
 {
     JSON_ARRAY_FOREACH (subject, field_at(detail, "objects")) {
-        if (!string_equal(field_text(subject, "kind"), "Pod") ||
-            !is_old(service, field_find(pods, "metadata.name", field_text(subject, "name"))))
+        if (!is_old(service, field_find(pods, "metadata.name", field_text(subject, "name"))))
             return false;
     }
     return true;

@@ -10,6 +10,15 @@
 #define WRAP_OFF "\033[?7l"
 #define WRAP_ON  "\033[?7h"
 
+size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage == stage)
+            buf_printf(names, "%s%s", count++ > 0 ? ", " : "", up->services[i].compose->name);
+    return count;
+}
+
 static const char *state_of(const struct up_service *service)
 {
     if (service->stage == UP_WAITING)

@@ -129,15 +129,6 @@ static int update_stages(struct start *start, struct error *error)
     return 0;
 }
 
-size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < up->services_count; i++)
-        if (up->services[i].stage == stage)
-            buf_printf(names, "%s%s", count++ > 0 ? ", " : "", up->services[i].compose->name);
-    return count;
-}
-
 /* A retry is not progress, but its outcome is awaited. A container that has crashed gets one more
  * attempt after the last progress. */
 static bool is_stuck(struct start *start)

@@ -154,12 +154,12 @@ static void describe_failure(const struct up_service *service,
     output_plain(text, buf_text(&reach->problem));
 }
 
-/* A node's loopback address is not that of this machine, even in a local cluster. */
+/* A node's loopback address is not that of the client, even in a local cluster. */
 static void add_tip(const struct up *up, const struct up_service *service,
                     const struct compose_endpoint *endpoint, struct buf *tips)
 {
     const json_t *workload = service->compose->workload;
-    buf_printf(tips, "To open port %u on this machine, run: shoal port-forward %s/%s %u:%u -n %s\n",
+    buf_printf(tips, "To open port %u here, run: shoal port-forward %s/%s %u:%u -n %s\n",
                endpoint->port, project_kind(workload)->singular, project_name(workload),
                endpoint->port, endpoint->container_port, up->project.namespace_name);
 }

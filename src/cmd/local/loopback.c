@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/json_text.h"
 #include "base/text.h"
 #include "http1/url.h"
 #include "network/local_network.h"
@@ -81,8 +82,7 @@ void local_loopback_ports(const char *registries_path, const char *hosts_path,
         if (getenv(proxies[i]) != NULL)
             add_port(getenv(proxies[i]), "http://", buf_text(&hosts), ret_ports);
     for (size_t i = 0; i < json_array_size(registries); i++)
-        add_port(json_string_value(json_array_get(registries, i)), "https://", buf_text(&hosts),
-                 ret_ports);
+        add_port(json_text(json_array_get(registries, i)), "https://", buf_text(&hosts), ret_ports);
 }
 
 /* ---- The relay */

@@ -8,6 +8,7 @@ import { all, poll, within } from '../store.js';
 import { List, ageColumn, nameColumn, namespaceColumn } from '../table.js';
 
 const POLL_MS = 5000;
+const LOCAL_PORTS = { http: 'shoal.dev/local-http-port', https: 'shoal.dev/local-https-port' };
 
 export const lines = (items) => items.map((item) => html`<div>${item}</div>`);
 
@@ -31,7 +32,7 @@ export function routesOf(ingress) {
 // A local cluster publishes Ingresses on other ports of localhost, and names them in its nodes.
 function reachableUrl(url) {
   const [, scheme, host, path] = url.match(/^(https?):\/\/([^/]*)(.*)$/s);
-  const port = Number((can('list', 'nodes') ? all('nodes') : []).map(({ metadata }) => metadata.annotations?.[`shoal.dev/local-${scheme}-port`]).find(Boolean));
+  const port = Number((can('list', 'nodes') ? all('nodes') : []).map(({ metadata }) => metadata.annotations?.[LOCAL_PORTS[scheme]]).find(Boolean));
   if (!port) return url;
   return `${scheme}://${/^([\d.]+|\*)$/.test(host) ? 'localhost' : host}${port === (scheme === 'http' ? 80 : 443) ? '' : `:${port}`}${path}`;
 }
