@@ -145,11 +145,13 @@ while True:
 name: chat
 services:
   model: {image: 'shoal.example/busybox:1', command: httpd -f -p 80 -h /etc, init: true, ports: ['7000:80'], x-shoal: {ingress: {host: chat.localhost}}}
+  native: {image: 'shoal.example/busybox:1', command: httpd -f -p 7004 -h /etc, init: true, network_mode: host}
   ui: {image: 'shoal.example/busybox:1', command: sleep 1000, init: true, extra_hosts: ['host.docker.internal:host-gateway']}
 YAML
     expect_match "the URL" 'model +http://chat.localhost:8080' "$(_alice shoal up -n default -f "$shared/compose.yaml")"
     gateway=$(_alice shoal exec deployment/ui -- awk '/host.docker.internal/ { print $1 }' /etc/hosts </dev/null)
     expect_match "a published port" '^model' "$(_local_fetch ui "http://$gateway:7000/hostname")"
+    expect_soon 10 "a service on the node's network" _local_fetch ui "http://$gateway:7004/passwd"
     expect_match "a program of the machine" alice "$(_local_fetch ui "http://$gateway:7001/passwd")"
     _alice shoal exec deployment/ui -- nslookup model.default.svc.cluster.local </dev/null
 

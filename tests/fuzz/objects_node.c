@@ -143,9 +143,9 @@ void __wrap_agent_failure(struct agent *agent, const char *reason, const char *w
 }
 
 WRAP(podnet_each_listener);
-bool __wrap_podnet_each_listener(struct podnet *podnet, podnet_listener_visit *visit)
+bool __wrap_podnet_each_listener(void *context, podnet_listener_visit *visit)
 {
-    visit(podnet, &(struct port_owner){.kind = PORT_HOST, .protocol = IPPROTO_TCP, .port = 22});
+    visit(context, &(struct port_owner){.kind = PORT_HOST, .protocol = IPPROTO_TCP, .port = 22});
     return true;
 }
 

@@ -123,6 +123,8 @@ static void set_health(struct up_service *service, enum up_health health, const 
 static const char *cause_in(const char *message)
 {
     const char *port = strstr(message, PORT_LIST_CLOSED), *probe = strstr(message, "]: ");
+    if (string_has_prefix(message, "ContainerCreating: containers with") && probe == NULL)
+        return "its container is being created";
     if (!string_has_prefix(message, "not ready"))
         return message;
     return port != NULL    ? port

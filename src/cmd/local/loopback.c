@@ -59,14 +59,9 @@ static void add_port(const char *address, const char *default_scheme, const char
     const char *at = strrchr(address, '@');
     buf_printf(&text, "%s%s", at != NULL || strstr(address, "://") == NULL ? default_scheme : "",
                at != NULL ? at + 1 : address);
-    if (http_url_parse(buf_text(&text), &url, &ERROR_INIT) < 0 ||
-        !is_loopback(url.host, hosts_text) || url.port == PODNET_LOCAL_RELAY_PORT)
-        return;
-    for (size_t i = 0; i < ports->count; i++)
-        if (ports->items[i] == url.port)
-            return;
-    if (ports->count < ARRAY_LENGTH(ports->items))
-        ports->items[ports->count++] = url.port;
+    if (http_url_parse(buf_text(&text), &url, &ERROR_INIT) == 0 &&
+        is_loopback(url.host, hosts_text) && url.port != PODNET_LOCAL_RELAY_PORT)
+        podnet_local_ports_add(ports, url.port);
 }
 
 void local_loopback_ports(const char *registries_path, const char *hosts_path,

@@ -101,19 +101,18 @@ static uint32_t pod_network_of(const struct local *local, int node)
     return local->network + ((uint32_t)node << 8);
 }
 
-/* The agent reads registries.yaml for each pull, so the init process repeats this. */
+/* The init process repeats this, because registries.yaml and the node's listeners change. */
 static int redirect_to_host(const struct local *local, int node, struct error *error)
 {
-    static struct podnet_local_ports written = {.count = SIZE_MAX};
-    struct podnet_local_ports ports;
-    local_loopback_ports(REGISTRY_CONFIG_FILE, "/etc/hosts", &ports);
-    if (ports.count == written.count &&
-        memcmp(ports.items, written.items, sizeof(ports.items)) == 0)
-        return 0;
-    if (podnet_local_redirect(local_node_ip(local, 0), pod_network_of(local, node), &ports, error) <
-        0)
+    static struct podnet_local_ports written[2] = {{.count = SIZE_MAX}};
+    struct podnet_local_ports ports[2];
+    local_loopback_ports(REGISTRY_CONFIG_FILE, "/etc/hosts", &ports[0]);
+    podnet_local_listeners(&ports[1]);
+    if (memcmp(ports, written, sizeof(ports)) != 0 &&
+        podnet_local_redirect(local_node_ip(local, 0), pod_network_of(local, node), &ports[0],
+                              &ports[1], error) < 0)
         return -1;
-    written = ports;
+    memcpy(written, ports, sizeof(ports));
     return 0;
 }
 

@@ -418,9 +418,9 @@ int podnet_write_metadata_clients(struct podnet *podnet, struct error *error);
 void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 
 /* ---- host_listeners.c */
-typedef void podnet_listener_visit(struct podnet *podnet, const struct port_owner *listener);
+typedef void podnet_listener_visit(void *context, const struct port_owner *listener);
 /* Returns false if the list is incomplete. */
-bool podnet_each_listener(struct podnet *podnet, podnet_listener_visit *visit);
+bool podnet_each_listener(void *context, podnet_listener_visit *visit);
 
 /* ---- host_ports.c */
 /* Finds out which owners use their ports now. Returns true if a frontend has lost its port. */

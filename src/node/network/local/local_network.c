@@ -20,7 +20,7 @@
  *       ip daddr 127.0.0.0/8 tcp dport 5000 dnat to 127.0.0.1:7654 }
  *   # After them, so that `host-gateway` leads to published ports first.
  *   chain prerouting { type nat hook prerouting priority dstnat + 10;
- *       ip daddr 10.213.1.1 th dport 553 accept   # the DNS server
+ *       th dport { 553, 6443, ... } accept   # the DNS server and the node's other listeners
  *       ip saddr 10.213.1.0/24 ip daddr 10.213.1.1 meta l4proto { tcp, udp } dnat to 10.213.0.1 }
  */
 #include "network/local_network.h"
@@ -185,6 +185,35 @@ int podnet_local_enter(const char *node, uint32_t ip, struct error *error)
     return has_failed ? -1 : 0;
 }
 
+void podnet_local_ports_add(struct podnet_local_ports *ports, uint16_t port)
+{
+    for (size_t i = 0; i < ports->count; i++)
+        if (ports->items[i] == port)
+            return;
+    if (ports->count < ARRAY_LENGTH(ports->items))
+        ports->items[ports->count++] = port;
+}
+
+static void add_own_listener(void *context, const struct port_owner *listener)
+{
+    if (listener->protocol == IPPROTO_TCP && listener->ip == INADDR_ANY)
+        podnet_local_ports_add(context, listener->port);
+}
+
+void podnet_local_listeners(struct podnet_local_ports *ret_ports)
+{
+    *ret_ports = (struct podnet_local_ports){.count = 0};
+    (void)podnet_each_listener(ret_ports, add_own_listener);
+}
+
+static void put_own_port(struct nft *nft, uint8_t protocol, uint16_t port)
+{
+    nft_rule_begin(nft, "prerouting");
+    nft_match_port(nft, protocol, port);
+    nft_verdict(nft, NF_ACCEPT, NULL);
+    nft_rule_end(nft);
+}
+
 static void put_relay_rule(struct nft *nft, uint16_t port)
 {
     nft_rule_begin(nft, "output");
@@ -200,12 +229,7 @@ static void put_relay_rule(struct nft *nft, uint16_t port)
 static void put_gateway_rules(struct nft *nft, uint8_t protocol, uint32_t host_ip,
                               uint32_t pod_network)
 {
-    nft_rule_begin(nft, "prerouting");
-    nft_match_address(nft, NFT_DESTINATION, pod_network + POOL_GATEWAY, 32, true);
-    nft_match_port(nft, protocol, PODNET_DNS_SERVER_PORT);
-    nft_verdict(nft, NF_ACCEPT, NULL);
-    nft_rule_end(nft);
-
+    put_own_port(nft, protocol, PODNET_DNS_SERVER_PORT);
     nft_rule_begin(nft, "prerouting");
     nft_match_address(nft, NFT_SOURCE, pod_network, PODNET_LOCAL_PREFIX_BITS, true);
     nft_match_address(nft, NFT_DESTINATION, pod_network + POOL_GATEWAY, 32, true);
@@ -216,7 +240,8 @@ static void put_gateway_rules(struct nft *nft, uint8_t protocol, uint32_t host_i
 }
 
 int podnet_local_redirect(uint32_t host_ip, uint32_t pod_network,
-                          const struct podnet_local_ports *ports, struct error *error)
+                          const struct podnet_local_ports *relayed,
+                          const struct podnet_local_ports *own, struct error *error)
 {
     static const struct nft_chain hooks[] = {
         {"output", "nat", NF_INET_LOCAL_OUT, NF_IP_PRI_NAT_DST - 10},
@@ -231,8 +256,10 @@ int podnet_local_redirect(uint32_t host_ip, uint32_t pod_network,
     nft_table(&nft);
     for (size_t i = 0; i < ARRAY_LENGTH(hooks); i++)
         nft_chain(&nft, &hooks[i]);
-    for (size_t i = 0; i < ports->count; i++)
-        put_relay_rule(&nft, ports->items[i]);
+    for (size_t i = 0; i < relayed->count; i++)
+        put_relay_rule(&nft, relayed->items[i]);
+    for (size_t i = 0; i < own->count; i++)
+        put_own_port(&nft, IPPROTO_TCP, own->items[i]);
     put_gateway_rules(&nft, IPPROTO_TCP, host_ip, pod_network);
     put_gateway_rules(&nft, IPPROTO_UDP, host_ip, pod_network);
     const int result = nft_commit(&nft, socket, error);

@@ -25,7 +25,7 @@ static bool read_listener(struct nlmsghdr *header, struct port_owner *listener)
             (only == NULL || nla_get_u8(only) == 0));
 }
 
-static bool dump_listeners(struct podnet *podnet, uint8_t family, uint8_t protocol,
+static bool dump_listeners(void *context, uint8_t family, uint8_t protocol,
                            podnet_listener_visit *visit)
 {
     const struct {
@@ -48,15 +48,15 @@ static bool dump_listeners(struct podnet *podnet, uint8_t family, uint8_t protoc
             if (at->nlmsg_type != SOCK_DIAG_BY_FAMILY)
                 return at->nlmsg_type == NLMSG_DONE && *(const int *)nlmsg_data(at) == 0;
             if (read_listener(at, &listener))
-                visit(podnet, &listener);
+                visit(context, &listener);
         }
     return false;
 }
 
-bool podnet_each_listener(struct podnet *podnet, podnet_listener_visit *visit)
+bool podnet_each_listener(void *context, podnet_listener_visit *visit)
 {
-    return dump_listeners(podnet, AF_INET, IPPROTO_TCP, visit) &&
-           dump_listeners(podnet, AF_INET6, IPPROTO_TCP, visit) &&
-           dump_listeners(podnet, AF_INET, IPPROTO_UDP, visit) &&
-           dump_listeners(podnet, AF_INET6, IPPROTO_UDP, visit);
+    return dump_listeners(context, AF_INET, IPPROTO_TCP, visit) &&
+           dump_listeners(context, AF_INET6, IPPROTO_TCP, visit) &&
+           dump_listeners(context, AF_INET, IPPROTO_UDP, visit) &&
+           dump_listeners(context, AF_INET6, IPPROTO_UDP, visit);
 }

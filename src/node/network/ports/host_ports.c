@@ -176,8 +176,9 @@ static void copy_reviewed_ports(struct podnet *podnet)
     pthread_mutex_unlock(&podnet->reviewed_lock);
 }
 
-static void note_listener(struct podnet *podnet, const struct port_owner *listener)
+static void note_listener(void *context, const struct port_owner *listener)
 {
+    struct podnet *podnet = context;
     struct port_owner owner = *listener;
     for (size_t i = 0; i < 2 && owner.protocol == IPPROTO_TCP; i++) {
         if (owner.port != podnet->proxy_ports[i] || monotonic_ms() >= podnet->proxy_until_ms[i])

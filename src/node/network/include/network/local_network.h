@@ -20,7 +20,7 @@
 #define PODNET_LOCAL_PREFIX_BITS 24
 #define PODNET_LOCAL_PORTS_MAX   32
 
-/* TCP ports of the host's localhost. Unused items are 0. */
+/* TCP ports. Unused items are 0. */
 struct podnet_local_ports {
     uint16_t items[PODNET_LOCAL_PORTS_MAX];
     size_t count;
@@ -33,11 +33,16 @@ int podnet_local_create(uint32_t network, struct error *error);
 /* Moves the calling process into a new network namespace, whose eth0 is on the bridge. `node` has
  * at most nine characters. */
 int podnet_local_enter(const char *node, uint32_t ip, struct error *error);
-/* Replaces the rules of the calling node. Its own connections to `ports` on 127.0.0.0/8 go to
- * PODNET_LOCAL_RELAY_PORT. Those of its pods to their gateway go to `host_ip`, unless a pod or a
- * Service has the port. */
+/* Finds the ports on which the calling node listens on all addresses. */
+void podnet_local_listeners(struct podnet_local_ports *ret_ports);
+/* Adds a port, unless the list has it or is full. */
+void podnet_local_ports_add(struct podnet_local_ports *ports, uint16_t port);
+/* Replaces the rules of the calling node. Its own connections to the `relayed` ports of 127.0.0.0/8
+ * go to PODNET_LOCAL_RELAY_PORT. Those of its pods to their gateway go to `host_ip`, unless the
+ * port is that of a pod or a Service, or is in `own`. */
 int podnet_local_redirect(uint32_t host_ip, uint32_t pod_network,
-                          const struct podnet_local_ports *ports, struct error *error);
+                          const struct podnet_local_ports *relayed,
+                          const struct podnet_local_ports *own, struct error *error);
 /* Removes the link of a node, if it exists. */
 int podnet_local_disconnect(const char *node, struct error *error);
 
