@@ -13,13 +13,13 @@ int copy_to(MDB_env *env, const char *part, struct error *error)
     (void)unlink(part); /* An interrupted backup may have left this file. */
     int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return error_set_errno(error, errno, "cannot write the backup %s", part);
+        return error_set_errno(error, errno, "cannot create %s", part);
     int status = mdb_env_copyfd2(env, fd, MDB_CP_COMPACT);
     if (status == 0 && fsync(fd) != 0)
         status = errno;
     if (close(fd) != 0 && status == 0)
         status = errno;
-    return status == 0 ? 0 : lmdb_error(part, status, "writing the backup", error);
+    return status == 0 ? 0 : lmdb_error(part, status, "writing", error);
 }
 
 /* Edits a temporary copy, then copies that again. LMDB copies only live data, so no deleted data

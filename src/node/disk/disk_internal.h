@@ -44,9 +44,9 @@ void reserve_keep(struct disk *disk);
 /* restore.c: applies `edit` to the state file `draft`, which must not be in use. */
 int state_edit(const char *draft, const struct disk_edit *edit, struct error *error);
 
-/* restore.c: installs a copy of `from` in the locked directory. `verb` names the old file. */
+/* restore.c: installs a copy of `from` in the locked directory. Keeps the old file. */
 int state_replace(const char *directory, struct disk *from, const struct disk_restore *restore,
-                  const char *verb, struct error *error);
+                  bool is_repair, struct error *error);
 
 /* Defined in backup.c. */
 int copy_to(MDB_env *env, const char *part, struct error *error);

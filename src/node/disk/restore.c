@@ -62,14 +62,16 @@ static int install_draft(const struct paths *paths, bool existed, struct error *
 }
 
 int state_replace(const char *directory, struct disk *from, const struct disk_restore *restore,
-                  const char *verb, struct error *error)
+                  bool is_repair, struct error *error)
 {
+    const char *verb = is_repair ? "repair" : "restore";
     struct paths paths;
     TEXT_FORMAT(paths.state, "%s/%s", directory, STATE_FILE);
     TEXT_FORMAT(paths.draft, "%s/%s.new", directory, STATE_FILE);
     TEXT_FORMAT(paths.draft_lock, "%s-lock", paths.draft);
     TEXT_FORMAT(paths.before, "%s/%s.before-%s", directory, STATE_FILE, verb);
-    for (unsigned number = 2; access(paths.before, F_OK) == 0; number++)
+    /* A repair replaces the earlier file, because a failing disk would fill up with them. */
+    for (unsigned number = 2; !is_repair && access(paths.before, F_OK) == 0; number++)
         TEXT_FORMAT(paths.before, "%s/%s.before-%s.%u", directory, STATE_FILE, verb, number);
     bool existed = access(paths.state, F_OK) == 0;
     if (existed && !restore->force)
@@ -96,7 +98,7 @@ int disk_restore_backup(const char *directory, const struct disk_restore *restor
         return -1;
     if (prepare_directory(directory, error) == 0)
         from->lock_fd = directory_lock(directory, error);
-    int result = from->lock_fd < 0 ? -1 : state_replace(directory, from, restore, "restore", error);
+    int result = from->lock_fd < 0 ? -1 : state_replace(directory, from, restore, false, error);
     disk_close(from);
     return result;
 }

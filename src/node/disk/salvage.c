@@ -136,11 +136,9 @@ int disk_salvage(const char *path, const char *directory, struct disk **ret_disk
 int disk_repair(struct disk *disk, const char *directory, uint32_t tables_emptied,
                 struct disk_batch *changes, struct error *error)
 {
-    char key[32], earlier[PATH_BYTES_MAX + 32];
+    char key[32];
     const struct disk_restore restore = {.force = true, .edit = {tables_emptied, changes}};
     for (int table = 0; table < DISK_TABLES_COUNT; table++)
         disk_batch_delete(changes, DISK_META, losses_key(table, key));
-    TEXT_FORMAT(earlier, "%s/" STATE_FILE ".before-repair", directory);
-    (void)unlink(earlier); /* A failing disk would otherwise fill up with copies. */
-    return state_replace(directory, disk, &restore, "repair", error);
+    return state_replace(directory, disk, &restore, true, error);
 }
