@@ -240,17 +240,24 @@ void control_resume(struct control *control, const struct control_view *view,
     pod_publish(&ctx, &resumed, NULL, 0);
 }
 
+/* A workload whose name is unknown may have been lost to damage, and a peer may still return it. */
+static bool is_workload_deleted(const struct control_view *view,
+                                const struct wire_assignment *history)
+{
+    const uint64_t hidden_count = store_hidden_count(view->store);
+    buf_auto_t key = BUF_INIT;
+    buf_append_bytes(&key, history->workload_key);
+    return store_object_by_uid(view->store, history->slot.workload_uid) == NULL &&
+           store_hidden_count(view->store) == hidden_count &&
+           (view->is_synced || store_name_known(view->store, buf_text(&key)));
+}
+
 void control_restore_history(struct control *control, const struct control_view *view,
                              const struct wire_assignment *history,
                              const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    uint64_t hidden_count = store_hidden_count(view->store);
-    /* Objects are persisted before their assignments, so a missing workload must have been
-     * deleted. */
-    if (history->slot.ordinal >= SLOTS_MAX ||
-        (store_object_by_uid(view->store, history->slot.workload_uid) == NULL &&
-         store_hidden_count(view->store) == hidden_count)) {
+    if (history->slot.ordinal >= SLOTS_MAX || is_workload_deleted(view, history)) {
         output->persist_history(output->context, &history->slot, NULL);
         return;
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
@@ -133,7 +134,7 @@ static void store_history(void *context, const struct wire_slot *slot,
                           const struct wire_assignment *history)
 {
     struct wire_assignment *disk = context;
-    *disk = *history;
+    *disk = history != NULL ? *history : (struct wire_assignment){.template_hash = 0};
 }
 
 /* Recovery reads assignments and histories in no particular order. */
@@ -157,6 +158,20 @@ START_TEST(a_release_during_recovery_keeps_the_stored_history)
     ck_assert_uint_eq(disk.object_generation, 2);
     ck_assert_uint_eq(disk.template_hash, 2);
     ck_assert_uint_ne(disk.admission, 0);
+}
+END_TEST
+
+START_TEST(the_history_of_a_lost_workload_waits_for_the_peers)
+{
+    struct wire_assignment disk = {.template_hash = 7};
+    const struct control_view view = {.store = world.nodes[0].store, .is_synced = _i == 1};
+    const struct control_output output = {.context = &disk, .persist_history = store_history};
+    const struct wire_assignment lost = {.slot = {.workload_uid = {9}},
+                                         .workload_key = bytes_of_string("deployments.apps/a/b"),
+                                         .object_generation = 1,
+                                         .template_hash = 7};
+    control_restore_history(world.nodes[0].control, &view, &lost, &output);
+    ck_assert_uint_eq(disk.template_hash, view.is_synced ? 0 : 7);
 }
 END_TEST
 
@@ -341,6 +356,7 @@ int main(void)
     tcase_add_test(tcase, slot_history_survives_a_restart);
     tcase_add_loop_test(tcase, a_removed_slot_does_not_bring_its_template_back, 0, 4);
     tcase_add_test(tcase, a_release_during_recovery_keeps_the_stored_history);
+    tcase_add_loop_test(tcase, the_history_of_a_lost_workload_waits_for_the_peers, 0, 2);
     tcase_add_test(tcase, a_resumed_assignment_starts_its_own_version);
     tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_stays);
     tcase_add_test(tcase, two_resumed_templates_keep_their_pods);
