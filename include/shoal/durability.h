@@ -22,6 +22,8 @@ bool core_awaits_verdicts(const struct core *core);
 #define CORE_UNSYNCHRONIZED_KEY EFFECT_META_PREFIX "unsynchronized"
 /* A repair adds this key too if the disk may have lost objects (proto/state.md 11). */
 #define CORE_LOST_OBJECTS_KEY EFFECT_META_PREFIX "lost-objects"
+/* Its value if the node has no peer that could return them. */
+#define CORE_LOST_ALONE "alone"
 /* Its mark in EFFECT_TABLE_REGISTER if votes may be lost. The compiler checks that these equal the
  * definitions in register/register.h. */
 #define REGISTER_LOSS_KEY      "l"
@@ -30,5 +32,10 @@ bool core_awaits_verdicts(const struct core *core);
 /* Returns true while the node waits for lost objects. A missing object may then be one that
  * restricts access, so rules and files that follow from objects must stay as they are. */
 bool core_awaits_lost_objects(const struct core *core);
+/* Returns true if it waits although it has no peer. It then takes the writes of administrators. */
+bool core_awaits_administrator(const struct core *core);
+
+/* The problem of a node that runs without lost objects, until an administrator has seen to them. */
+#define CORE_PROBLEM_OBJECTS_LOST "ObjectsLost"
 
 #endif

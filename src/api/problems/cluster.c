@@ -7,6 +7,7 @@
 #include "model/object/backup_entry.h"
 #include "model/units/timestamp.h"
 #include "shoal/alerts.h"
+#include "shoal/durability.h"
 #include "shoal/majority.h"
 #include "shoal/quarantine.h"
 #include "src/api/lookup/lookup.h"
@@ -105,6 +106,8 @@ static const char *explain_gaps(const struct core *core)
         return "it is in safe mode, so this report omits the problems of workloads";
     if (core_is_locked_out(core))
         return "it is locked out, so this report omits other nodes and workloads";
+    if (core_awaits_administrator(core))
+        return "its state file was damaged, so this report omits the problems of workloads";
     if (!core_synced(core) || core_is_behind(core))
         return "it is still catching up with its peers, so this report may be incomplete";
     return NULL;
@@ -157,13 +160,12 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
                                                NULL};
     /* The reasons whose messages name commands, and quote only validated names. Any other may quote
      * a container, such as the output of a snapshot's hook. */
-    static const char *const trusted[] = {"MemoryPressure",  "NoMajority",
-                                          "NotSynchronized", "ObjectsSetAside",
-                                          "OrphanedVolumes", "PodDNSUnavailable",
-                                          "PodsUnreachable", "PodTrafficBlocked",
-                                          "VolumeMissing",   "VolumeMoveStuck",
-                                          "VolumeRecovery",  "VoteSuspended",
-                                          "FormerVolumes",   NULL};
+    static const char *const trusted[] = {
+        "MemoryPressure",  "NoMajority",        "NotSynchronized",
+        "ObjectsSetAside", "OrphanedVolumes",   "PodDNSUnavailable",
+        "PodsUnreachable", "PodTrafficBlocked", "VolumeMissing",
+        "VolumeMoveStuck", "VolumeRecovery",    "VoteSuspended",
+        "VotesLost",       "FormerVolumes",     NULL};
     buf_auto_t message = BUF_INIT;
     if (detail.size_bytes == 0)
         return;

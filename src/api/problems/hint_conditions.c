@@ -125,9 +125,13 @@ static const struct {
     {"StateOutdated",
      "Use another node until the disk of {name} has free space and accepts writes."},
     {"StateDamaged",
-     "Check the disk of {name}, and read damage-report in its data directory. Apply what no other "
-     "node has again, or restore it from a backup. Then delete that file."},
+     "Check the disk of {name}, and read damage-report in its data directory. Then delete that "
+     "file."},
+    {"ObjectsLost",
+     "The file damage-report in the data directory of {name} lists them. Apply them again, or "
+     "restore them from a backup. Then delete that file."},
     {"VoteSuspended", "Start the voters that are down, or follow the message."},
+    {"VotesLost", "Start the voters that are down, or follow the message."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
     {"VolumeFileSystem", fix_faulty_disk},

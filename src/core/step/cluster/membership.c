@@ -60,7 +60,8 @@ void swim_start(struct core *core)
     set_departed_stale(core);
     core->alone_at_start = !core->config.joining && core->config.seeds_count == 0 &&
                            !core->bootstrap.pending && member_count(core->members) == 1;
-    core->is_joining = !core->alone_at_start && member_count(core->members) == 1;
+    core->is_joining =
+        !core->alone_at_start && !core->damage.had_no_peers && member_count(core->members) == 1;
     core->synced = core->alone_at_start;
     core->start_boot_ms = core->side.since_boot_ms = core->now.boot_ms;
     core->sync_boot_ms = core->now.boot_ms + SYNC_FAST_PERIOD_MS;

@@ -14,6 +14,7 @@
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/registers/voters.h"
+#include "src/core/step/replication/damage.h"
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63
@@ -103,7 +104,8 @@ static bool are_most_voters_running(const struct core *core)
     for (size_t i = 0; i < roster->voters_count; i++) {
         struct member_view view;
         count += member_find(core->members, roster->voters[i], &view) &&
-                 (!view.self || roster->voters_count > 1) && view.status == MEMBER_ALIVE;
+                 (!view.self || roster->voters_count > 1) && view.status == MEMBER_ALIVE &&
+                 !damage_has_lost_votes(core, view.node);
     }
     return 2 * count > roster->voters_count;
 }
@@ -143,11 +145,20 @@ static void name_replaced(const struct core *core, struct buf *names)
     }
 }
 
+/* A voter that has lost only its votes still confirms writes, but grants no lease. */
+static bool lacks_majority(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    bool is_impaired = majority_rejects_writes(core);
+    for (size_t i = 0; i < roster->voters_count; i++)
+        is_impaired = is_impaired || damage_has_lost_votes(core, roster->voters[i]);
+    return is_impaired && !voters_have_majority(core, 0);
+}
+
 bool core_needs_takeover(const struct core *core, struct buf *names)
 {
-    if (registers_roster(core->registers)->epoch == 0
-            ? member_live_count(core->members) > 1
-            : !majority_rejects_writes(core) || voters_have_majority(core, 0))
+    if (registers_roster(core->registers)->epoch == 0 ? member_live_count(core->members) > 1
+                                                      : !lacks_majority(core))
         return false;
     (void)needs_confirmation(core, (struct bytes){.data = NULL}, names);
     if (names->size_bytes == 0)

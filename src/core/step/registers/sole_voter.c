@@ -81,11 +81,12 @@ static bool was_just_voting(const struct core *core)
            now.wall_ms - then.wall_ms < ALONE_VALID_MS;
 }
 
-/* A damaged disk may have lost the records of the members. */
+/* A damaged disk may have lost the records of the members. --join may name former nodes. */
 static bool may_have_rivals(struct core *core)
 {
     return count_rivals(core, &core->sole_voter.peer) > 0 ||
-           (core->damage.has_lost_objects && core->config.seeds_count > 0);
+           (core->damage.has_lost_objects && !core->damage.had_no_peers &&
+            core->config.seeds_count > 0);
 }
 
 void sole_voter_start(struct core *core)

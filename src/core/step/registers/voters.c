@@ -5,6 +5,7 @@
 #include "placement/health.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 
 /* A voter is replaced after being down for this long, which outlasts a reboot. */
@@ -168,6 +169,7 @@ bool voters_have_majority(const struct core *core, uint64_t settled_ms)
         struct member_view view;
         count +=
             member_find(core->members, roster->voters[i], &view) &&
+            !damage_has_lost_votes(core, view.node) &&
             (view.self || view.status == MEMBER_SUSPECT ||
              (view.status == MEMBER_ALIVE && view.since_boot_ms + settled_ms <= core->now.boot_ms));
     }

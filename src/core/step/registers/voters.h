@@ -10,8 +10,8 @@
 
 /* Implements `register_output.members`. */
 const struct register_member *voters_list_members(void *context, size_t *ret_count);
-/* Returns true if a majority of the voters is up. A voter that came back counts only after
- * `settled_ms`. */
+/* Returns true if a majority of the voters is up and has its votes. A voter that came back counts
+ * only after `settled_ms`. */
 bool voters_have_majority(const struct core *core, uint64_t settled_ms);
 /* These compute `hands_over` and `is_essential` of `struct core_voter`. */
 bool voters_can_replace(const struct core *core, uint64_t node);

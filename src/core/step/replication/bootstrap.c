@@ -12,6 +12,7 @@
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/problems.h"
+#include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 
 /* How long a join may take before it is reported as a problem. */
@@ -41,8 +42,10 @@ void bootstrap_restore(struct core *core, enum effect_table table, struct bytes 
         core->bootstrap.pending = core->lacks_state = true;
         archive_restore_cursor(core, payload);
     }
-    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_LOST_OBJECTS_KEY))
+    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_LOST_OBJECTS_KEY)) {
         core->damage.has_lost_objects = true;
+        core->damage.had_no_peers = bytes_equal_string(payload, CORE_LOST_ALONE);
+    }
 }
 
 void bootstrap_start(struct core *core)
@@ -71,7 +74,8 @@ void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_di
         core->now.boot_ms >= core->transfer.changed_boot_ms + SYNC_PERIOD_MS)
         return;
     bootstrap->equal_buckets |= digests_equal_buckets(core, digest);
-    if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
+    if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest) &&
+        damage_has_heard_live_voters(core)) {
         bootstrap->pending = false;
         core->synced = true;
         persist_pending(core);
@@ -96,6 +100,10 @@ const char *core_unsynchronized_message(const struct core *core)
                               "that of the other nodes, or delete objects");
     const bool is_unanswered = bootstrap->replied_boot_ms == 0 ||
                                core->now.boot_ms >= bootstrap->replied_boot_ms + SOURCE_MS;
+    if (core_awaits_administrator(core))
+        return "state.mdb was damaged, and may have lost a policy. Only administrators are served, "
+               "and no pod changes. Apply what is missing, stop the agent, run `shoal admin state "
+               "repair --accept-loss`, and start it again";
     if (is_unanswered && core->damage.has_lost_objects)
         return "this node's state file was damaged, and no node that has the lost records "
                "responds. Its pods keep running. If there is no such node, stop its agent, run "

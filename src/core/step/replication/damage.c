@@ -1,6 +1,6 @@
-/* A node that has lost objects first joins like a new one (bootstrap.c). One peer is enough for
- * that, but may have missed a write that this voter had confirmed. The voter therefore abstains
- * until it has the objects of so many others that every quorum has included one of them. */
+/* A node that has lost objects first joins like a new one (bootstrap.c), and fetches those of
+ * every live voter. They may all have missed a write that this voter had confirmed. It therefore
+ * abstains until it has the objects of so many others that every quorum has included one. */
 #include "src/core/step/replication/damage.h"
 
 #include <string.h>
@@ -8,11 +8,13 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "shoal/durability.h"
+#include "src/core/step/members/members.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/replication/replication.h"
 
 /* With all voters up, a node is back to normal within a few seconds. */
 #define ABSTENTION_REPORT_MS 10000
+#define VOTES_LOST           "VotesLost"
 #define ABSTAINS                                                                                   \
     "this node's state file was damaged, so it does not vote until most other voters have "        \
     "responded. "
@@ -20,6 +22,26 @@
 bool core_awaits_lost_objects(const struct core *core)
 {
     return core->damage.has_lost_objects && core->bootstrap.pending;
+}
+
+bool core_awaits_administrator(const struct core *core)
+{
+    return core_awaits_lost_objects(core) && core->damage.had_no_peers &&
+           member_live_count(core->members) == 1 &&
+           registers_roster(core->registers)->voters_count <= 1;
+}
+
+bool damage_has_lost_votes(const struct core *core, uint64_t node)
+{
+    if (registers_roster(core->registers)->voters_count <= 1)
+        return false;
+    if (node == core->node)
+        return registers_has_lost_votes(core->registers);
+    const struct wire_node_status *status = store_node_status(core->store, node);
+    for (size_t i = 0; status != NULL && i < status->problems_count; i++)
+        if (bytes_equal_string(status->problems[i].reason, VOTES_LOST))
+            return true;
+    return false;
 }
 
 static bool has_objects_of(const struct core *core, size_t voter_index)
@@ -42,16 +64,35 @@ void damage_take_reply(struct core *core, uint64_t node, const struct wire_diges
             damage->equal_buckets[i] |= digests_equal_buckets(core, digest);
 }
 
+/* The first synchronization does not wait for a voter that lacks state itself. */
+static bool is_unheard(const struct core *core, size_t voter_index)
+{
+    const uint64_t node = registers_roster(core->registers)->voters[voter_index];
+    return node != core->node && !has_objects_of(core, voter_index) &&
+           !(core->bootstrap.pending && peer_lacks_state(core, node));
+}
+
+/* After a start, a member counts as dead until there is evidence that it is alive. */
+bool damage_has_heard_live_voters(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    for (size_t i = 0; core->damage.has_lost_objects && i < roster->voters_count; i++)
+        if (is_unheard(core, i) &&
+            (member_is_live(core->members, roster->voters[i]) || !swim_start_hold_over(core)))
+            return false;
+    return true;
+}
+
 uint64_t damage_next_peer(struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
-    if (!damage_abstains(core) || core->bootstrap.pending || roster->epoch == 0)
+    if (!(damage_abstains(core) || core_awaits_lost_objects(core)) ||
+        bootstrap_lacks_records(core) || roster->epoch == 0)
         return 0;
     const size_t first = prng_below(&core->prng, roster->voters_count);
     for (size_t i = 0; i < roster->voters_count; i++) {
         const size_t at = (first + i) % roster->voters_count;
-        if (roster->voters[at] != core->node && !has_objects_of(core, at) &&
-            member_is_live(core->members, roster->voters[at]))
+        if (is_unheard(core, at) && member_is_live(core->members, roster->voters[at]))
             return roster->voters[at];
     }
     return 0;
@@ -73,22 +114,31 @@ static const char *abstention_message(const struct core *core)
 {
     if (registers_has_lost_votes(core->registers) &&
         registers_roster(core->registers)->voters_count > 1)
-        return ABSTAINS "If they are gone or damaged too, power off all voters but the least "
-                        "damaged, and follow `shoal status` there";
+        return ABSTAINS "If they are gone or damaged too, follow `shoal status` on the least "
+                        "damaged voter";
     return ABSTAINS "If there are too few, stop its agent, run `shoal admin state repair "
                     "--accept-loss`, and start it again";
 }
 
+static const char *abstention_reason(const struct core *core)
+{
+    if (core->bootstrap.pending || core->now.boot_ms < core->start_boot_ms + ABSTENTION_REPORT_MS)
+        return NULL;
+    if (registers_has_lost_votes(core->registers))
+        return VOTES_LOST;
+    return damage_abstains(core) ? "VoteSuspended" : NULL;
+}
+
 static void report_abstention(struct core *core)
 {
-    const bool abstains = damage_abstains(core) || registers_has_lost_votes(core->registers);
-    const bool is_reported = abstains && !core->bootstrap.pending &&
-                             core->now.boot_ms >= core->start_boot_ms + ABSTENTION_REPORT_MS;
-    if (is_reported == core->damage.is_reported)
+    const char *reason = abstention_reason(core), *before = core->damage.reported;
+    if (reason == before)
         return;
-    core->damage.is_reported = is_reported;
-    problems_set(core, "VoteSuspended", PROBLEM_ERROR,
-                 is_reported ? abstention_message(core) : NULL);
+    core->damage.reported = reason;
+    if (before != NULL)
+        problems_set(core, before, PROBLEM_ERROR, NULL);
+    if (reason != NULL)
+        problems_set(core, reason, PROBLEM_ERROR, abstention_message(core));
 }
 
 void damage_settle(struct core *core)

@@ -2,18 +2,24 @@
 #ifndef SHOAL_STEP_REPLICATION_DAMAGE_H
 #define SHOAL_STEP_REPLICATION_DAMAGE_H
 
+#include "shoal/durability.h"
 #include "src/core/step/core_internal.h"
 
 /* Returns true if this node must take no part in coordinated writes, because a quorum may rely on
  * it for a write that it has lost. */
 static inline bool damage_abstains(const struct core *core)
 {
-    return core->damage.has_lost_objects &&
+    return core->damage.has_lost_objects && !core_awaits_administrator(core) &&
            (registers_has_lost_votes(core->registers) ||
             register_roster_has(registers_roster(core->registers), core->node));
 }
 
 void damage_take_reply(struct core *core, uint64_t node, const struct wire_digest *digest);
+/* Returns false while a live voter may have an object that this node has lost. */
+bool damage_has_heard_live_voters(const struct core *core);
+/* Returns true if one of several voters, which may be this node, reports that its votes are lost.
+ * The only voter needs no takeover, but the consent of an administrator. */
+bool damage_has_lost_votes(const struct core *core, uint64_t node);
 /* Returns a live voter whose objects this node may still lack, or 0. */
 uint64_t damage_next_peer(struct core *core);
 void damage_settle(struct core *core);

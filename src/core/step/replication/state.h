@@ -54,7 +54,9 @@ struct bootstrap {
 
 /* See replication/damage.c. */
 struct damage {
-    bool has_lost_objects, is_reported;
+    bool has_lost_objects;
+    bool had_no_peers;    /* According to the repair. */
+    const char *reported; /* The reason of the problem that is set, or NULL. */
     /* The buckets that have matched those of each voter, in the order of the roster of `epoch`. */
     uint64_t epoch, equal_buckets[ROSTER_VOTERS_MAX];
 };

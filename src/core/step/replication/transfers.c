@@ -2,6 +2,7 @@
  * source, one outstanding page, and no more than the disk has kept up with. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "shoal/durability.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
@@ -98,8 +99,8 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
 static void note_digest(struct core *core, uint64_t node, const struct address *address,
                         const struct wire_digest *digest)
 {
-    bootstrap_take_reply(core, node, digest);
     damage_take_reply(core, node, digest);
+    bootstrap_take_reply(core, node, digest);
     core->differs = digest->root != store_digest(core->store, NULL);
     core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
     core->is_joining = core->is_joining && core->differs;
@@ -220,8 +221,9 @@ static void report_stall(struct core *core)
 bool core_is_behind(const struct core *core)
 {
     const struct transfer_pace *transfer = &core->transfer;
-    return core->bootstrap.pending || transfer->is_behind || transfer->is_unfinished ||
-           transfer->is_stalled || (transfer->source != 0 && !core->synced);
+    return (core->bootstrap.pending && !core_awaits_administrator(core)) || transfer->is_behind ||
+           transfer->is_unfinished || transfer->is_stalled ||
+           (transfer->source != 0 && !core->synced);
 }
 
 void transfers_settle(struct core *core)

@@ -1,5 +1,6 @@
 /* Dispatches the requests of clients. */
 #include "base/assert.h"
+#include "shoal/durability.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/registers/registers.h"
@@ -27,7 +28,7 @@ void request_take(struct core *core, const struct core_request *request)
 {
     ASSERT(request->id != 0);
     bool needs_state = request->verb != CORE_LEAVE && request->verb != CORE_REGISTER;
-    if (core->bootstrap.pending && needs_state) {
+    if (core->bootstrap.pending && needs_state && !core_awaits_administrator(core)) {
         effects_reply(core->effects, request->id, ERROR_UNAVAILABLE, (struct bytes){.data = NULL},
                       "%s", core_unsynchronized_message(core));
         return;
