@@ -8,6 +8,8 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shoal/durability.h"
+#include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "src/api/admission/policies.h"
 #include "src/api/admission/versions.h"
@@ -21,7 +23,7 @@
 #define WARNINGS_MAX      64
 #define WARNING_BYTES_MAX 4096
 
-/* ---- Quarantined configurations */
+/* ---- Quarantined and lost objects */
 
 static bool find_quarantined(void *context, const struct core_quarantine *quarantine,
                              bool is_current)
@@ -54,6 +56,12 @@ static bool reject_if_quarantined(struct admission_chain *chain)
                        buf_text(&key));
     chain->result.is_denial = false;
     return true;
+}
+
+bool admission_fails_closed(const struct admission_chain *chain)
+{
+    return !chain->request.is_by_administrator &&
+           core_problem(chain->api->host.core, CORE_PROBLEM_OBJECTS_LOST).message[0] != '\0';
 }
 
 static const struct admission_step quarantine_step = {

@@ -189,8 +189,14 @@ static void find_next_param(struct admission_chain *chain, const json_t *binding
         problem != NULL || list_each(chain->api, &path, &progress->cursor, take_param, &search);
     progress->param = search.found;
     progress->params_count += search.found != NULL;
-    if (problem == NULL && progress->is_listed && progress->params_count == 0 &&
-        !string_equal(field_text(ref, "parameterNotFoundAction"), "Allow"))
+    /* A selector does not show whether it has found all parameters. */
+    if (problem == NULL && progress->is_listed &&
+        (progress->params_count == 0 || path.name == NULL) && admission_fails_closed(chain))
+        deny(progress, binding, "", "failed to configure binding: ",
+             "a damaged state file may have lost its params; ask an administrator to run `shoal "
+             "status`");
+    else if (problem == NULL && progress->is_listed && progress->params_count == 0 &&
+             !string_equal(field_text(ref, "parameterNotFoundAction"), "Allow"))
         problem = "no params found for policy binding with `Deny` parameterNotFoundAction";
     if (problem != NULL)
         misconfigured(progress, binding, false, problem);

@@ -31,7 +31,8 @@ static const char *name_of(const struct review *review)
 
 static bool fails_open(const struct review *review)
 {
-    return string_equal(field_text(review->webhook, "failurePolicy"), "Ignore");
+    return string_equal(field_text(review->webhook, "failurePolicy"), "Ignore") &&
+           !admission_fails_closed(review->chain);
 }
 
 static bool uses_v1(const struct review *review)

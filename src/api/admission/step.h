@@ -49,6 +49,9 @@ void admission_forbid(struct admission_chain *chain, const char *why);
 /* Fails the chain with 429 because a call was throttled. No failure policy applies, or a user could
  * skip a check that fails open by exceeding the limit. */
 void admission_throttle(struct admission_chain *chain, const char *why);
+/* Returns true if a failed webhook or a missing parameter must not admit the request, because the
+ * cause may be an object that a damaged state file has lost. */
+bool admission_fails_closed(const struct admission_chain *chain);
 void admission_warn(struct admission_chain *chain, const char *text);
 /* Gets the request's objects in the API version in which a rule matched, as borrowed references.
  * Returns false if the step must return false, because the chain has failed or will be resumed. */

@@ -1,13 +1,15 @@
 /* Rejects reads as well as writes until the node has synchronized. Clients would act on a false 404
  * or empty list: Helm would reinstall a release with new passwords, and an operator would create a
- * second database. */
+ * second database. A damaged node without peers serves its administrators, with a warning. */
 #include "src/api/server/bootstrap.h"
 
 #include <string.h>
 
 #include "base/array.h"
 #include "base/text.h"
+#include "shoal/durability.h"
 #include "src/api/admin/admin.h"
+#include "src/api/auth/roles.h"
 #include "src/api/request/routes.h"
 
 /* Returns true for routes about this node or the membership, which are served before
@@ -30,12 +32,20 @@ bool bootstrap_excludes(struct api_request *request)
     const struct route *route = request->route;
     if (core_has_synchronized(request->api->host.core))
         return false;
+    if (core_awaits_administrator(request->api->host.core) && access_is_owner(&request->user))
+        return false;
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;
     if (request->url.resource != NULL)
         return !string_equal(request->url.resource, "nodes");
     return route != NULL && route->rule != RULE_AUTHENTICATED &&
            !access_rule_reads_query(route->rule) && !is_about_node(route);
+}
+
+void bootstrap_warn(struct api_request *request)
+{
+    if (core_awaits_administrator(request->api->host.core))
+        respond_warning(request, core_unsynchronized_message(request->api->host.core));
 }
 
 void bootstrap_reject(struct api_request *request)

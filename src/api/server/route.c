@@ -533,6 +533,7 @@ void route(struct api_request *request)
     /* The user may have lost the permission while the request waited. */
     if (!route_authorize(request))
         return;
+    bootstrap_warn(request);
     const struct model_kind_info *kind = route_kind_of(&request->url);
     const struct extension *extension = NULL;
     if (request->too_large)

@@ -7,6 +7,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "shoal/durability.h"
+#include "shoal/problems.h"
 #include "tests/unit/api/client.h"
 
 #define POLICIES   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
@@ -149,6 +151,20 @@ START_TEST(every_selected_parameter_is_evaluated)
         post(CONFIGMAPS, i % 2 == 1 ? 422 : 201, "{metadata: {name: s%02d}}", i);
     post("/api/v1/namespaces/kube-system/configmaps", 422, "{metadata: {name: a}}");
     expect_text(response.text, "no params found");
+}
+END_TEST
+
+START_TEST(a_parameter_that_may_be_lost_admits_only_administrators)
+{
+    bind_policy(MATCH("configmaps") SECRET_PARAMS NEVER,
+                "validationActions: [Deny], paramRef: {name: a, parameterNotFoundAction: Allow}");
+    const struct core_problem problem =
+        core_problem_of(CORE_PROBLEM_OBJECTS_LOST, PROBLEM_WARNING, "lost");
+    rig_event(&rig, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+    post(CONFIGMAPS, 201, "{metadata: {name: a}}");
+    become_ann("edit");
+    post(CONFIGMAPS, 422, "{metadata: {name: b}}");
+    expect_text(response.text, "may have lost its params");
 }
 END_TEST
 
@@ -375,6 +391,7 @@ int main(void)
     tcase_add_test(tcase, excluding_one_name_excludes_no_other);
     tcase_add_test(tcase, warnings_and_audit_records_do_not_deny);
     tcase_add_test(tcase, every_selected_parameter_is_evaluated);
+    tcase_add_test(tcase, a_parameter_that_may_be_lost_admits_only_administrators);
     tcase_add_test(tcase, choosing_parameters_requires_reading_them);
     tcase_add_test(tcase, the_authorizer_knows_the_roles_of_credentials);
     tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);

@@ -11,6 +11,8 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "shoal/durability.h"
+#include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "src/api/calls/call.h"
 #include "src/api/server/route.h"
@@ -617,6 +619,22 @@ START_TEST(a_match_condition_can_ask_the_authorizer)
     ASSERT_MESSAGE("denied the request");
 }
 
+START_TEST(a_webhook_is_not_skipped_while_objects_are_lost)
+{
+    struct rig_connection connection;
+    char ann[200];
+    add_user("ann", ann);
+    lie = "{`uid`:`other`}";
+    CONFIGURE(VALIDATING, WEBHOOK("lie", "failurePolicy: Ignore"));
+    const struct core_problem problem =
+        core_problem_of(CORE_PROBLEM_OBJECTS_LOST, PROBLEM_WARNING, "lost");
+    rig_event(&rig, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+    POST(CONFIGMAPS, "{metadata: {name: a}}", 201);
+    begin_as(&connection, ann, "POST", CONFIGMAPS, "{metadata: {name: b}}");
+    ck_assert_int_eq(end(&connection), 500);
+    ASSERT_MESSAGE("failed calling webhook");
+}
+
 /* ---- Limits */
 
 #define HANGING(name)                                                                              \
@@ -706,6 +724,7 @@ int main(void)
     tcase_add_test(tcase, a_change_during_the_review_is_reviewed_again);
     tcase_add_test(tcase, a_patch_cannot_change_which_object_is_written);
     tcase_add_test(tcase, an_invalid_response_follows_the_failure_policy);
+    tcase_add_test(tcase, a_webhook_is_not_skipped_while_objects_are_lost);
     tcase_add_test(tcase, validating_webhooks_wait_in_parallel);
     tcase_add_test(tcase, a_client_may_leave_while_it_waits);
     tcase_add_test(tcase, a_dead_webhook_is_reported_and_can_be_removed);
