@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -471,6 +472,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     struct agent *agent = MEM_NEW(struct agent);
     agent->options = &filled;
     agent->loop = &loop;
+    (void)prctl(PR_SET_NAME, program_invocation_short_name); /* It is "exe" after a restart. */
     host_reset_process();
     service_manager_init();
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main

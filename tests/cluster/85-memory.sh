@@ -90,10 +90,7 @@ case_large_objects_stay_on_disk_and_are_verified() {
     _damage_object m6 c169
     expect_fail 52 _api_of_m6 configmaps/c169 -o /dev/null
     expect_match "the log" 'damaged at configmaps/default/c169' "$(cat -- "$(machine_log m6 agent)")"
-    expect_soon 10 "the agent has exited" eval '! machine_spawned m6 agent'
-    machine_agent_start m6
-    cluster_await_agent m6
-    expect_soon_match 10 "the report" 'no other node has what it lost.*configmaps/default/c169' eval 'machine_exec m6 shoal status | tr -s "\n " " "'
+    expect_soon_match 20 "the report" 'no other node has what it lost.*configmaps/default/c169' eval 'machine_exec m6 shoal status | tr -s "\n " " "'
     expect_fail 22 _api_of_m6 configmaps/c169
     expect_equal "the intact ConfigMap" c1680000 "$(_api_of_m6 configmaps/c168 | jq -r '.data.k[:8]')"
     reset_spare
@@ -115,7 +112,8 @@ case_damaged_large_objects_are_replaced_from_peers() {
     before=$(_pod_of_m3)
     expect_soon 20 "all agree" digests_agree
     for name in c107 c108 c109; do _damage_object m3 "$name"; done
-    expect_soon 30 "the background pass stops the agent" eval '! machine_spawned m3 agent'
+    expect_soon 30 "the background pass restarts the agent" machine_exec m3 test -e /var/lib/shoal/state.mdb.before-repair
+    machine_signal m3 agent KILL
     machine_exec m1 shoal delete configmap c107
     machine_exec m1 shoal label configmap c108 a=b
     cluster_agent_start m3

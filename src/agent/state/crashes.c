@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "disk/mapped.h"
 #include "os/thread.h"
+#include "src/agent/restart.h"
 
 #define FILE_NAME "crashes"
 /* Must be changed whenever `struct table` changes. */
@@ -63,6 +64,7 @@ static struct {
 } crashes = {.recorded = ATOMIC_FLAG_INIT};
 
 static _Thread_local const struct trail_subject *worker_subject;
+const struct trail_subject crashes_state_file = {.key = "state.mdb"};
 
 /* ---- recording; async-signal-safe */
 
@@ -140,6 +142,10 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     mapped_exit_if_unreadable(info);
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
+    if (counts && worker_subject == &crashes_state_file) {
+        print("shoal: restarting, because a write to state.mdb crashed; it may be damaged\n");
+        agent_restart();
+    }
     if (counts && gettid() == crashes.loop_tid)
         record(trail_innermost(crashes.trail), trail_request(crashes.trail), what);
     else if (counts)

@@ -59,5 +59,7 @@ void crashes_forget_culprits(void);
 void crashes_capture(struct trail_subject *ret_subject);
 /* Calls `run` on the calling worker thread, and attributes a crash in it to `subject`. */
 void crashes_run(const struct trail_subject *subject, void (*run)(void *context), void *context);
+/* The subject of a commit. LMDB can crash on a damaged page, so the agent then restarts itself. */
+extern const struct trail_subject crashes_state_file;
 
 #endif

@@ -16,7 +16,9 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/key_ring_file.h"
 #include "src/agent/keys/keys.h"
+#include "src/agent/restart.h"
 #include "src/agent/state/crash_quarantine.h"
+#include "src/agent/state/crashes.h"
 #include "src/agent/state/problems.h"
 #include "src/agent/state/repair.h"
 #include "src/agent/state/state_internal.h"
@@ -112,7 +114,7 @@ void state_init(struct agent *agent)
     agent_timer_init(agent, &agent->state->commit_gather);
     agent_timer_init(agent, &agent->state->map_timer);
     agent_timer_init(agent, &agent->state->close_timer);
-    mapped_init();
+    mapped_init(agent_restart);
 }
 
 static int open_or_repair(struct agent *agent, bool has_peers, struct error *error)
@@ -311,7 +313,7 @@ static int write_changes(struct agent *agent, const struct disk_batch *batch,
                                  (struct bytes){ring->data, ring->size_bytes}, error);
 }
 
-static void commit_in_worker(void *context)
+static void write_batch(void *context)
 {
     struct agent *agent = context;
     if (agent->state->commit_error.code != ERROR_NONE)
@@ -319,6 +321,11 @@ static void commit_in_worker(void *context)
     agent->state->commit_error = ERROR_INIT;
     (void)write_changes(agent, agent->state->writing, &agent->state->writing_ring,
                         &agent->state->commit_error);
+}
+
+static void commit_in_worker(void *context)
+{
+    crashes_run(&crashes_state_file, write_batch, context);
 }
 
 static void start_commit(struct agent *agent);
@@ -342,8 +349,9 @@ static void commit_failed(struct agent *agent)
     agent->state->disk_error = agent->state->commit_error;
     host_disk_failed(agent, &agent->state->disk_error);
     /* Only a restart repairs the file, or replaces the changes that a full batch has lost. */
-    if (agent->state->disk_error.code == ERROR_LIMIT ||
-        agent->state->disk_error.code == ERROR_CORRUPT) {
+    if (agent->state->disk_error.code == ERROR_CORRUPT && !agent->closing)
+        agent_restart();
+    if (agent->state->disk_error.code == ERROR_LIMIT) {
         agent->fatal = agent->state->disk_error;
         agent_stop(agent);
     }

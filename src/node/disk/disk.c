@@ -38,7 +38,14 @@ int lmdb_error(const char *state_path, int status, const char *doing, struct err
         return record_corrupt(state_path, "it was written by another version of LMDB", error);
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
+    case MDB_PAGE_FULL:
+    case MDB_CURSOR_FULL:
+    case MDB_BAD_TXN:
         return record_corrupt(state_path, "pages are missing or torn", error);
+    case MDB_MAP_RESIZED: /* No other process writes to the file. */
+    case MDB_INCOMPATIBLE:
+    case MDB_BAD_DBI:
+        return record_corrupt(state_path, "its header is invalid", error);
     case MDB_MAP_FULL:
         return error_set(error, ERROR_NO_SPACE, "%s has reached its configured size limit",
                          state_path);

@@ -69,6 +69,7 @@ static struct {
     TAILQ_HEAD(, copy) in[COPY_STATES_COUNT]; /* Oldest first. */
     size_t count, page_bytes;
     struct sigaction previous_bus;
+    void (*restart)(void);
 } copies;
 
 static struct bytes value_of(const struct copy *copy)
@@ -98,14 +99,15 @@ static void set_state(struct copy *copy, enum copy_state state)
 /* ---- Reading */
 
 /* The reader cannot be told, and must not continue with other bytes. This is not a crash, which
- * would quarantine the object on all nodes. Async-signal-safe. */
+ * would quarantine the object on all nodes. It can run in the handler of SIGBUS. */
 static _Noreturn void exit_unreadable(const struct copy *copy)
 {
-    static const char what[] = "shoal: exiting, because state.mdb is unreadable or damaged at ";
+    static const char what[] = "shoal: restarting, because state.mdb is unreadable or damaged at ";
     const char *key = (const char *)copy->key.data;
     (void)!write(STDERR_FILENO, what, sizeof(what) - 1);
     (void)!write(STDERR_FILENO, key, strnlen(key, copy->key.size_bytes));
     (void)!write(STDERR_FILENO, "\n", 1);
+    copies.restart();
     _exit(1);
 }
 
@@ -149,10 +151,11 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 
 /* ---- Copies in memory */
 
-void mapped_init(void)
+void mapped_init(void (*restart)(void))
 {
     const struct sigaction action = {.sa_sigaction = on_bus_error,
                                      .sa_flags = SA_SIGINFO | SA_ONSTACK};
+    copies.restart = restart;
     if (copies.page_bytes != 0)
         return;
     copies.page_bytes = (size_t)sysconf(_SC_PAGESIZE);

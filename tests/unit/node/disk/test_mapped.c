@@ -61,10 +61,14 @@ static void commit(void)
         continue;
 }
 
+static void skip_restart(void)
+{
+}
+
 /* Returns a mapped copy of value 1, under the key "a". */
 static const uint8_t *begin(void)
 {
-    mapped_init();
+    mapped_init(skip_restart);
     disk = fixture_open();
     batch = disk_batch_new();
     const uint8_t *copy = mapped_copy(value_of(1));

@@ -2,7 +2,8 @@
  * same bytes (docs/adr/0289). A copy keeps its address and contents until it is released.
  *
  * The disk can change a copy that is mapped from the file, so verify it before it is used. If it is
- * unreadable or damaged, the process exits with status 1. All calls belong to one thread. */
+ * unreadable or damaged, the process restarts or exits with status 1. All calls belong to one
+ * thread. */
 #ifndef SHOAL_DISK_MAPPED_H
 #define SHOAL_DISK_MAPPED_H
 
@@ -32,7 +33,8 @@ bool mapped_is_used(void);
 
 /* A handler of SIGBUS must call this first. */
 void mapped_exit_if_unreadable(const siginfo_t *info);
-/* Installs such a handler, which passes other faults on. Call it before anything else. */
-void mapped_init(void);
+/* Installs such a handler, which passes other faults on. Call it before anything else. `restart` is
+ * called for a damaged copy, possibly in that handler. The process exits if it returns. */
+void mapped_init(void (*restart)(void));
 
 #endif
