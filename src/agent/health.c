@@ -12,6 +12,7 @@
 #include "os/space.h"
 #include "runtime/log.h"
 #include "runtime/runtime.h"
+#include "shoal/durability.h"
 #include "shoal/majority.h"
 #include "shoal/quotas.h"
 #include "src/agent/agent_internal.h"
@@ -171,8 +172,12 @@ static void check_damage(struct agent *agent)
     buf_auto_t summary = BUF_INIT;
     if (agent->health->has_no_damage_report)
         return;
-    repair_read_summary(agent->options->data_dir, &summary);
+    const bool lacks_objects = repair_read_summary(agent->options->data_dir, &summary);
     agent_problem(agent, "StateDamaged", PROBLEM_WARNING, buf_text(&summary));
+    agent_problem(agent, CORE_PROBLEM_OBJECTS_LOST, PROBLEM_WARNING,
+                  lacks_objects ? "objects were lost to damage, so admission does not skip failed "
+                                  "webhooks or missing parameters"
+                                : NULL);
     agent->health->has_no_damage_report = summary.size_bytes == 0;
 }
 

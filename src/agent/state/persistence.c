@@ -17,6 +17,7 @@
 #include "src/agent/keys/key_ring_file.h"
 #include "src/agent/keys/keys.h"
 #include "src/agent/restart.h"
+#include "src/agent/state/copies.h"
 #include "src/agent/state/crash_quarantine.h"
 #include "src/agent/state/crashes.h"
 #include "src/agent/state/problems.h"
@@ -245,7 +246,7 @@ int state_restore(struct agent *agent, struct error *error)
     }
     agent->state->origin.restored_at = agent_now();
     agent->state->origin.restored_hlc = core_hlc(agent->core);
-    return 0;
+    return copies_fill(agent->disk, agent->state->filling, error);
 }
 
 static void on_gathered(uv_timer_t *timer)
@@ -279,6 +280,8 @@ void state_persist(struct agent *agent, const struct effect *effect)
         mapped_note_change(disk_tables[effect->table], effect->key, effect->payload,
                            effect->sequence);
     copy_if_ban(agent, effect->table, effect->key, effect->payload);
+    if (effect->table == EFFECT_TABLE_OBJECT)
+        copies_follow(agent->state->filling, effect->key, effect->payload);
     agent->state->filling_sequence = effect->sequence;
     commit_within(agent,
                   effect->table == EFFECT_TABLE_KEYS ? 0 : gather_ms_by_table[effect->table]);

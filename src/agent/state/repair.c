@@ -2,27 +2,34 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "disk/salvage.h"
 #include "os/file.h"
 #include "shoal/durability.h"
+#include "src/agent/state/copies.h"
 #include "volume/volume.h"
 
 /* The reports of all repairs, the latest first. */
 #define REPORT_FILE      "damage-report"
 #define REPORT_BYTES_MAX ((size_t)1 << 20)
+/* Leaves space in the report for the lines after these names. */
+#define RESTORED_NAMES_MAX 500
+/* A line of a report. */
+#define LOST_FOR_GOOD "No other node has the lost objects. Apply them again, or restore them.\n"
 
 /* The objects whose absence neither deletes data nor grants access. */
 static const char *const dispensable_prefixes[] = {
     "configmaps/",
     "secrets/",
-    "services/",
     "deployments.apps/",
     "daemonsets.apps/",
     "statefulsets.apps/",
@@ -32,6 +39,15 @@ static const char *const dispensable_prefixes[] = {
     "clusterroles.rbac.authorization.k8s.io/",
     "clusterrolebindings.rbac.authorization.k8s.io/",
     NULL,
+};
+
+struct repair {
+    struct disk *disk; /* The intact records. */
+    uint32_t lost;     /* A bit for each table that has lost records. */
+    bool has_peers;
+    struct disk_batch *changes;
+    char **restored; /* The keys of the objects that are restored from their copies, and NULL. */
+    size_t restored_count;
 };
 
 struct disk_edit repair_omit_identity(struct disk_batch *changes)
@@ -45,12 +61,19 @@ struct disk_edit repair_omit_identity(struct disk_batch *changes)
 
 /* ---- The report */
 
-void repair_read_summary(const char *data_dir, struct buf *ret_summary)
+static void read_reports(const char *data_dir, struct buf *ret_text)
 {
-    char path[4096], text[512];
+    char path[4096];
     TEXT_FORMAT(path, "%s/" REPORT_FILE, data_dir);
-    if (file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0)
-        buf_append(ret_summary, text, strcspn(text, "\n"));
+    (void)file_read_optional(path, REPORT_BYTES_MAX, ret_text, &ERROR_INIT);
+}
+
+bool repair_read_summary(const char *data_dir, struct buf *ret_summary)
+{
+    buf_auto_t text = BUF_INIT;
+    read_reports(data_dir, &text);
+    buf_append(ret_summary, buf_text(&text), strcspn(buf_text(&text), "\n"));
+    return strstr(buf_text(&text), "\n" LOST_FOR_GOOD) != NULL;
 }
 
 static int save_report(const char *data_dir, const struct buf *report, struct error *error)
@@ -59,7 +82,9 @@ static int save_report(const char *data_dir, const struct buf *report, struct er
     buf_auto_t text = BUF_INIT, earlier = BUF_INIT;
     TEXT_FORMAT(path, "%s/" REPORT_FILE, data_dir);
     TEXT_FORMAT(draft, "%s/" REPORT_FILE ".new", data_dir);
-    (void)file_read_optional(path, REPORT_BYTES_MAX, &earlier, &ERROR_INIT);
+    read_reports(data_dir, &earlier);
+    if (string_has_prefix(buf_text(&earlier), buf_text(report)))
+        return 0; /* A repair that fails is repeated at every start. */
     buf_printf(&text, "%s\n%s", buf_text(report), buf_text(&earlier));
     fd_auto_t fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0 || fd_write_all(fd, text.data, min_u64(text.size_bytes, REPORT_BYTES_MAX)) < 0 ||
@@ -69,28 +94,38 @@ static int save_report(const char *data_dir, const struct buf *report, struct er
 }
 
 /* The first line is the summary. */
-static void describe_losses(const struct buf *lines, bool has_peers, struct buf *report)
+static void describe_losses(const struct repair *repair, const struct buf *lines,
+                            struct buf *report)
 {
     const char *first = buf_text(lines) + strspn(buf_text(lines), "\n ");
     const size_t first_bytes = strcspn(first, "\n");
+    const bool has_all_objects =
+        disk_lost_only(repair->disk, DISK_OBJECTS, (const char *const *)repair->restored);
+    const char *outcome = "no other node has what it lost";
     if (lines->size_bytes == 0) {
         buf_append_text(report, "state.mdb was damaged, but no record was lost\n");
         return;
     }
-    buf_printf(
-        report, "state.mdb was damaged; %s (%.*s%s)\n",
-        has_peers ? "the node gets what it lost from its peers" : "no other node has what it lost",
-        (int)min_u64(first_bytes, 150), first, first[first_bytes] != '\0' ? ", and more" : "");
-    buf_printf(report, "These records were lost, and their names may be damaged too:%s\n",
+    if (repair->has_peers)
+        outcome = "the node gets what it lost from its peers";
+    else if (has_all_objects)
+        outcome = "no object was lost";
+    buf_printf(report, "state.mdb was damaged; %s (%.*s%s)\n", outcome,
+               (int)min_u64(first_bytes, 150), first,
+               first[first_bytes] != '\0' ? ", and more" : "");
+    buf_printf(report, "These records were unreadable, and their names may be damaged too:%s\n",
                buf_text(lines));
+    if (repair->restored_count > 0)
+        buf_append_text(report, "These objects were restored from their second copies:\n");
+    for (size_t i = 0; i < min_u64(repair->restored_count, RESTORED_NAMES_MAX); i++)
+        buf_printf(report, "  %s\n", repair->restored[i]);
+    if (repair->restored_count > RESTORED_NAMES_MAX)
+        buf_append_text(report, "  and more\n");
+    if (!repair->has_peers && !has_all_objects)
+        buf_append_text(report, LOST_FOR_GOOD);
 }
 
 /* ---- Records that depend on lost ones */
-
-struct repair {
-    struct disk *disk;
-    struct disk_batch *changes;
-};
 
 static bool has_record(struct disk *disk, enum disk_table table, struct bytes key)
 {
@@ -119,7 +154,8 @@ static bool drop_history_of_lost(void *context, struct bytes key, struct bytes v
     const struct repair *repair = context;
     const struct bytes object = {key.data, strnlen((const char *)key.data, key.size_bytes)};
     buf_auto_t current = BUF_INIT;
-    if (disk_get(repair->disk, DISK_OBJECTS, object, &current, &ERROR_INIT) < 0 ||
+    if ((disk_get(repair->disk, DISK_OBJECTS, object, &current, &ERROR_INIT) < 0 &&
+         !copies_get(repair->disk, object, &current)) ||
         may_become_empty_object(value, bytes_of_buf(&current)))
         disk_batch_delete(repair->changes, DISK_HISTORY, key);
     return true;
@@ -133,12 +169,30 @@ static bool restore_lost_ban(void *context, struct bytes key, struct bytes copy)
     return true;
 }
 
-static bool restore_lost_meta(void *context, struct bytes key, struct bytes copy)
+static bool restore_from_copy(void *context, struct bytes key, struct bytes copy)
 {
-    const struct repair *repair = context;
-    if (!has_record(repair->disk, DISK_META, key))
-        disk_batch_put(repair->changes, DISK_META, key, copy);
+    struct repair *repair = context;
+    struct bytes object;
+    if (!copies_parse_key(key, &object)) {
+        if (!has_record(repair->disk, DISK_META, key))
+            disk_batch_put(repair->changes, DISK_META, key, copy);
+    } else if (object.size_bytes > 0 && !has_record(repair->disk, DISK_OBJECTS, object)) {
+        buf_auto_t name = BUF_INIT;
+        disk_batch_put(repair->changes, DISK_OBJECTS, object, copy);
+        buf_append_bytes(&name, object);
+        repair->restored[repair->restored_count++] = mem_strdup(buf_text(&name));
+    }
     return true;
+}
+
+static int restore_from_copies(struct repair *repair, struct error *error)
+{
+    if ((repair->lost & 1U << DISK_COPIES) != 0)
+        copies_invalidate(repair->changes);
+    return disk_each(repair->disk, DISK_HISTORY, drop_history_of_lost, repair, error) < 0 ||
+                   disk_each(repair->disk, DISK_META, restore_lost_ban, repair, error) < 0
+               ? -1
+               : disk_each(repair->disk, DISK_COPIES, restore_from_copy, repair, error);
 }
 
 /* ---- Peers */
@@ -190,31 +244,20 @@ static void put_mark(struct disk_batch *changes, enum disk_table table, const ch
     disk_batch_put(changes, table, bytes_of_string(key), bytes_of_string(value));
 }
 
-/* A ValidatingAdmissionPolicyBinding can admit everything once its parameters are missing. */
-static bool note_lenient_binding(void *is_found, struct bytes key, struct bytes value)
+/* Returns false if an object that is not dispensable may be lost together with its copy. */
+static bool can_run_without_lost_objects(const struct repair *repair)
 {
-    static const char field[] = "\"parameterNotFoundAction\":\"Allow\"";
-    *(bool *)is_found = bytes_have_prefix(key, "validatingadmissionpolicybindings.") &&
-                        memmem(value.data, value.size_bytes, field, strlen(field)) != NULL;
-    return !*(bool *)is_found;
-}
-
-static bool can_run_without_lost_objects(struct disk *disk, uint32_t lost)
-{
-    bool has_lenient_binding = false;
-    return (lost & 1U << DISK_OBJECTS) == 0 ||
-           (disk_lost_only(disk, DISK_OBJECTS, dispensable_prefixes) &&
-            disk_each(disk, DISK_OBJECTS, note_lenient_binding, &has_lenient_binding,
-                      &ERROR_INIT) == 0 &&
-            !has_lenient_binding);
+    return copies_are_complete(repair->disk, repair->lost) ||
+           disk_lost_only(repair->disk, DISK_OBJECTS, dispensable_prefixes);
 }
 
 /* Only the loss of the node's own assignments, votes or copies leaves its replica complete. */
-static bool must_wait_for_peer(struct disk *disk, uint32_t lost, bool has_peers)
+static bool must_wait(const struct repair *repair)
 {
-    if (has_peers)
-        return (lost & ~(1U << DISK_ASSIGNMENTS | 1U << DISK_REGISTERS | 1U << DISK_COPIES)) != 0;
-    return !can_run_without_lost_objects(disk, lost) || has_meta(disk, CORE_LOST_OBJECTS_KEY);
+    const uint32_t own = 1U << DISK_ASSIGNMENTS | 1U << DISK_REGISTERS | 1U << DISK_COPIES;
+    if (repair->has_peers)
+        return (repair->lost & ~own) != 0;
+    return !can_run_without_lost_objects(repair) || has_meta(repair->disk, CORE_LOST_OBJECTS_KEY);
 }
 
 static bool has_lost_identity(struct disk *disk, uint32_t lost)
@@ -247,53 +290,65 @@ static int check_startable(struct disk *disk, uint32_t lost, struct error *error
 
 /* Returns the tables to empty. The roster holds no vote. Without it, a node with peers would accept
  * all writes, and could found a second one. */
-static uint32_t start_as_new_node(const struct repair *repair, bool has_peers)
+static uint32_t start_as_new_node(const struct repair *repair)
 {
     const struct bytes roster_key = bytes_of_string("r");
     buf_auto_t roster = BUF_INIT;
-    if (has_peers && disk_get(repair->disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
+    if (repair->has_peers &&
+        disk_get(repair->disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
         disk_batch_put(repair->changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
     return repair_omit_identity(repair->changes).tables_emptied;
 }
 
-static int write_repaired(struct disk *disk, const char *data_dir, uint32_t lost, bool has_peers,
-                          struct error *error)
+static int write_repaired(const struct repair *repair, const char *data_dir, struct error *error)
 {
-    struct repair repair = {disk, disk_batch_new()};
-    const bool is_new = has_lost_identity(disk, lost);
-    const uint32_t emptied = is_new ? start_as_new_node(&repair, has_peers) : 0;
-    if (must_wait_for_peer(disk, lost, has_peers)) {
-        put_mark(repair.changes, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1");
-        put_mark(repair.changes, DISK_META, CORE_LOST_OBJECTS_KEY, "1");
+    const bool is_new = has_lost_identity(repair->disk, repair->lost);
+    const uint32_t emptied = is_new ? start_as_new_node(repair) : 0;
+    if (must_wait(repair)) {
+        put_mark(repair->changes, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1");
+        put_mark(repair->changes, DISK_META, CORE_LOST_OBJECTS_KEY,
+                 repair->has_peers ? "1" : CORE_LOST_ALONE);
     }
-    if (!is_new && (lost & 1U << DISK_REGISTERS) != 0)
-        put_mark(repair.changes, DISK_REGISTERS, REGISTER_LOSS_KEY, "1");
-    int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
-    if (result == 0)
-        result = disk_each(disk, DISK_META, restore_lost_ban, &repair, error);
-    if (result == 0)
-        result = disk_each(disk, DISK_COPIES, restore_lost_meta, &repair, error);
-    if (result == 0 && (is_new || !can_run_without_lost_objects(disk, lost)))
-        result = volume_distrust_records(data_dir, error);
-    if (result == 0)
-        result = disk_repair(disk, data_dir, emptied, repair.changes, error);
-    disk_batch_free(repair.changes);
-    return result;
+    if (!is_new && (repair->lost & 1U << DISK_REGISTERS) != 0)
+        put_mark(repair->changes, DISK_REGISTERS, REGISTER_LOSS_KEY, "1");
+    if ((is_new || !can_run_without_lost_objects(repair)) &&
+        volume_distrust_records(data_dir, error) < 0)
+        return -1;
+    return disk_repair(repair->disk, data_dir, emptied, repair->changes, error);
 }
 
 static int repair_salvaged(struct disk *disk, const char *data_dir, bool has_peers,
                            bool accepts_loss, struct buf *report, struct error *error)
 {
     buf_auto_t lines = BUF_INIT;
-    const uint32_t lost = disk_losses(disk, &lines);
-    describe_losses(&lines, has_peers, report);
-    if ((!accepts_loss && check_startable(disk, lost, error) < 0) ||
-        save_report(data_dir, report, error) < 0 ||
-        write_repaired(disk, data_dir, lost, has_peers, error) < 0)
-        return -1;
-    if (has_lost_identity(disk, lost))
+    struct repair repair = {.disk = disk,
+                            .lost = disk_losses(disk, &lines),
+                            .has_peers = has_peers,
+                            .changes = disk_batch_new(),
+                            .restored = MEM_NEW_ARRAY(char *, disk_count(disk, DISK_COPIES) + 1)};
+    int result = restore_from_copies(&repair, error);
+    describe_losses(&repair, &lines, report);
+    if (result < 0 || (!accepts_loss && check_startable(disk, repair.lost, error) < 0) ||
+        save_report(data_dir, report, error) < 0 || write_repaired(&repair, data_dir, error) < 0)
+        result = -1;
+    else if (has_lost_identity(disk, repair.lost))
         buf_append_text(report, "This node gets a new identity, which restarts its pods.\n");
-    return 0;
+    for (size_t i = 0; i < repair.restored_count; i++)
+        mem_free(repair.restored[i]);
+    mem_free(repair.restored);
+    disk_batch_free(repair.changes);
+    return result;
+}
+
+static int explain_full_disk(const char *path, struct error *error)
+{
+    struct stat info = {.st_size = 0};
+    (void)stat(path, &info);
+    return error_set(error, ERROR_NO_SPACE,
+                     "%.500s is damaged, and the disk is too full to repair it. Nothing was "
+                     "changed. Free %" PRIu64 " MiB, and start the agent again. Keep the volumes. "
+                     "If state.mdb.before-repair exists, it is an older copy that you can delete",
+                     path, ((uint64_t)info.st_size >> 20) + 1);
 }
 
 /* No peer will ever respond if there is none, or if they are waiting themselves. */
@@ -343,6 +398,8 @@ int repair_state(const char *data_dir, bool has_peers, bool accepts_loss, struct
     if (is_damaged)
         result = repair_salvaged(disk, data_dir, has_peers, accepts_loss, ret_report, error);
     disk_close(disk);
+    if (result < 0 && error->code == ERROR_NO_SPACE)
+        return explain_full_disk(path, error);
     /* A node with peers first tries them. */
     if (result == 0 && accepts_loss && !(is_damaged && has_peers))
         result = stop_waiting(data_dir, ret_report, error);

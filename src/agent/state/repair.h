@@ -9,8 +9,9 @@
  * to `ret_report`, even on failure. Fails with ERROR_CONFLICT if a loss must be accepted first. */
 int repair_state(const char *data_dir, bool has_peers, bool accepts_loss, struct buf *ret_report,
                  struct error *error);
-/* Appends one line about the latest repair, unless the administrator has deleted its report. */
-void repair_read_summary(const char *data_dir, struct buf *ret_summary);
+/* Appends one line about the latest repair, unless the administrator has deleted its report.
+ * Returns true if that lists objects that no other node has. */
+bool repair_read_summary(const char *data_dir, struct buf *ret_summary);
 
 /* Returns an edit that removes the node-specific state and keeps the cluster state. */
 struct disk_edit repair_omit_identity(struct disk_batch *changes);

@@ -1,5 +1,6 @@
 /* Damages each type of record in each way, on a single node and on one with peers. */
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include "agent/backup.h"
 #include "base/array.h"
@@ -9,6 +10,8 @@
 #include "model/kind.h"
 #include "os/file.h"
 #include "shoal/durability.h"
+#include "src/agent/state/copies.h"
+#include "src/agent/state/repair.h"
 #include "tests/unit/node/disk/disk_fixture.h"
 
 #define PAGE_BYTES 4096
@@ -59,9 +62,8 @@ static void write_file(const char *name, const void *data, size_t size_bytes)
     ck_assert_int_eq(fd_write_all(fd, data, size_bytes), 0);
 }
 
-static void create_damaged(const struct record *hit, enum damage damage)
+static void create_intact(void)
 {
-    buf_auto_t file = BUF_INIT;
     (void)unlink(fixture_path("state.mdb"));
     struct disk *disk = fixture_open();
     struct disk_batch *batch = disk_batch_new();
@@ -73,6 +75,12 @@ static void create_damaged(const struct record *hit, enum damage damage)
     ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
     disk_batch_free(batch);
     disk_close(disk);
+}
+
+/* Damages the record, and its copy too if `hits_copy` is set. */
+static void damage_record(const struct record *hit, enum damage damage, bool hits_copy)
+{
+    buf_auto_t file = BUF_INIT;
     ck_assert_int_eq(file_read_optional(fixture_path("state.mdb"), 1 << 20, &file, &fixture_error),
                      0);
     /* A page split can leave a second copy. The checksum precedes the value. */
@@ -80,12 +88,32 @@ static void create_damaged(const struct record *hit, enum damage damage)
     for (size_t at = PAGE_BYTES; at + strlen(hit->value) <= file.size_bytes; at++) {
         if (file.data[at] != '<' || memcmp(file.data + at, hit->value, strlen(hit->value)) != 0)
             continue;
+        const uint8_t *key = file.data + at - 8 - strlen(hit->key);
+        if (!hits_copy && memcmp(key - strlen("objects/"), "objects/", strlen("objects/")) == 0)
+            continue;
         if (damage == IN_PAGE)
             memset(file.data + at - at % PAGE_BYTES, 0, PAGE_BYTES);
         else
             file.data[at - back[damage]] ^= 1;
     }
     write_file("state.mdb", file.data, file.size_bytes);
+}
+
+/* The file is like one that was just restored, and has no copies of objects. */
+static void create_damaged(const struct record *hit, enum damage damage)
+{
+    create_intact();
+    damage_record(hit, damage, true);
+}
+
+static void fill_copies(void)
+{
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    ck_assert_int_eq(copies_fill(disk, batch, &fixture_error), 0);
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    disk_batch_free(batch);
+    disk_close(disk);
 }
 
 static int repair(bool accepts_loss, const char *expected)
@@ -108,7 +136,7 @@ static bool is_dispensable(const struct record *hit, enum damage damage)
     char kind[sizeof(hit->key) + 2];
     TEXT_FORMAT(kind, " %.*s ", (int)strcspn(hit->key, "./"), hit->key);
     return damage != IN_PAGE &&
-           strstr(" configmaps secrets services deployments daemonsets statefulsets roles "
+           strstr(" configmaps secrets deployments daemonsets statefulsets roles "
                   "horizontalpodautoscalers rolebindings clusterroles clusterrolebindings ",
                   kind) != NULL;
 }
@@ -126,7 +154,8 @@ static void check_repaired(const struct record *hit, enum damage damage, bool ha
     ck_assert(has(disk, DISK_REGISTERS, "any", NULL) == (is_new || hit->table == DISK_REGISTERS));
     ck_assert(has(disk, DISK_REGISTERS, REGISTER_LOSS_KEY, "1") == (hit->table == DISK_REGISTERS));
     ck_assert_msg(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1") == waits, "%s", hit->key);
-    ck_assert(has(disk, DISK_META, CORE_LOST_OBJECTS_KEY, "1") == waits);
+    ck_assert(has(disk, DISK_META, CORE_LOST_OBJECTS_KEY, has_peers ? "1" : CORE_LOST_ALONE) ==
+              waits);
     for (const struct record *record = records; record < records + records_count; record++) {
         if (record->table != DISK_OBJECTS)
             continue;
@@ -197,18 +226,84 @@ START_TEST(only_the_administrator_ends_the_wait_for_peers)
 }
 END_TEST
 
-START_TEST(a_single_node_waits_for_what_may_be_the_parameters_of_a_policy)
+static bool has_copy(const struct record *record)
 {
+    return !string_has_prefix(record->key, "configmaps/") &&
+           !string_has_prefix(record->key, "secrets/");
+}
+
+/* Every object that has a copy is back, with its history. */
+static void check_continues(void)
+{
+    buf_auto_t value = BUF_INIT;
+    bool lacks_objects = false;
     struct disk *disk = fixture_open();
-    commit_one(disk, DISK_META, "lost/objects", "\n  objects: configmaps/shop/limits");
-    commit_one(
-        disk, DISK_OBJECTS, "validatingadmissionpolicybindings.admissionregistration.k8s.io//a",
-        _i == 0 ? "\"parameterNotFoundAction\":\"Deny\"" : "\"parameterNotFoundAction\":\"Allow\"");
+    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL));
+    for (const struct record *record = records; record < records + records_count; record++) {
+        if (record->table != DISK_OBJECTS)
+            continue;
+        const bool is_kept = has(disk, DISK_OBJECTS, record->key, record->value);
+        lacks_objects = lacks_objects || !is_kept;
+        if ((!is_kept && has_copy(record)) ||
+            is_kept !=
+                (disk_get(disk, DISK_HISTORY, history_key(record), &value, &ERROR_INIT) == 0))
+            ck_abort_msg("%s or its history is wrong", record->key);
+    }
     disk_close(disk);
-    ck_assert_int_eq(repair(false, "no other node has"), 0);
+    ck_assert(repair_read_summary(fixture_directory, &value) || !lacks_objects);
+}
+
+START_TEST(a_single_node_continues_after_any_damaged_object)
+{
+    const struct record *hit = &records[_i];
+    for (enum damage damage = 0; hit->table == DISK_OBJECTS && damage < DAMAGES_COUNT; damage++) {
+        const bool is_restored = damage == IN_VALUE && has_copy(hit);
+        create_intact();
+        fill_copies();
+        damage_record(hit, damage, false);
+        ck_assert_int_eq(repair(false, is_restored ? "no object was lost" : "was damaged"), 0);
+        check_continues();
+    }
+}
+END_TEST
+
+/* The first repair loses the copy, the second the object. A start in between replaces the copy. */
+START_TEST(a_single_node_waits_if_an_object_is_lost_with_its_copy)
+{
+    const struct record *hit = &records[3];
+    create_intact();
+    fill_copies();
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    copies_follow(batch, text_bytes(hit->key), (struct bytes){NULL, 0});
+    put_text(batch, DISK_META, "lost/pods", "\n  pods: the first records");
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    disk_batch_free(batch);
+    disk_close(disk);
+    if (_i > 0)
+        ck_assert_int_eq(repair(false, "no object was lost"), 0);
+    if (_i > 1)
+        fill_copies();
+    damage_record(hit, IN_VALUE, false);
+    ck_assert_int_eq(repair(false, hit->key), 0);
     disk = fixture_open();
-    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "1") == (_i == 1));
+    ck_assert(has(disk, DISK_META, CORE_LOST_OBJECTS_KEY, _i > 1 ? NULL : CORE_LOST_ALONE));
     disk_close(disk);
+}
+END_TEST
+
+/* A directory in place of the new file makes the second repair fail. */
+START_TEST(a_failed_repair_keeps_the_file_of_the_earlier_one)
+{
+    create_damaged(&records[3], IN_VALUE);
+    ck_assert_int_eq(repair(false, "was damaged"), 0);
+    create_damaged(&records[3], IN_KEY);
+    ck_assert_int_eq(mkdir(fixture_path("state.mdb.new"), 0700), 0);
+    ck_assert_int_eq(repair(false, "was damaged"), -1);
+    ck_assert_int_eq(access(fixture_path("state.mdb.before-repair"), F_OK), 0);
+    ck_assert_int_eq(rmdir(fixture_path("state.mdb.new")), 0);
+    ck_assert_int_eq(repair(false, "was damaged"), 0);
+    ck_assert_int_eq(access(fixture_path("state.mdb.before-repair.2"), F_OK), -1);
 }
 END_TEST
 
@@ -349,8 +444,9 @@ int main(void)
     tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
-    tcase_add_loop_test(cases, a_single_node_waits_for_what_may_be_the_parameters_of_a_policy, 0,
-                        2);
+    tcase_add_loop_test(cases, a_single_node_continues_after_any_damaged_object, 0, records_count);
+    tcase_add_loop_test(cases, a_single_node_waits_if_an_object_is_lost_with_its_copy, 0, 3);
+    tcase_add_test(cases, a_failed_repair_keeps_the_file_of_the_earlier_one);
     tcase_add_loop_test(cases, a_former_node_is_no_peer, 0, PEER_STATES_COUNT);
     tcase_add_loop_test(cases, a_lost_key_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
