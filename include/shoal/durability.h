@@ -7,7 +7,7 @@
 
 /* Lets large objects stay on disk. Call it before `core_restore`. */
 void core_use_memory(struct core *core, struct store_memory memory);
-/* Call this before the body of an object that a walk has found leaves the agent. */
+/* See `store_verify_body`. */
 void core_verify_body(const struct core *core, struct bytes body);
 
 /* Returns true if a client, a peer or a controller may be waiting for an object to reach this

@@ -16,7 +16,6 @@
 #include "model/pipeline/pipeline.h"
 #include "model/validation/canonical.h"
 #include "shoal/backups.h"
-#include "shoal/durability.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/labels.h"
 #include "src/agent/images/loaded_images.h"
@@ -174,7 +173,6 @@ static bool add_stored(struct slice *slice, const struct store_object *object)
 {
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct loaded_image image;
-    core_verify_body(slice->agent->core, object->body);
     if (kind != NULL && kind->writable)
         add_object(slice, kind, object);
     else if (model_status_is_key(object->key))

@@ -1,4 +1,5 @@
 #include "src/agent/images/prune.h"
+#include "shoal/durability.h"
 
 #include <string.h>
 
@@ -148,10 +149,11 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
 {
     prune->before_wall_s = before_wall_s;
     /* Quarantined objects keep their images too. */
-    CORE_OBJECTS_FOREACH (object, prune->agent->core, "", .is_raw = true) {
+    CORE_OBJECTS_FOREACH (object, prune->agent->core, "", .is_raw = true, .is_unverified = true) {
         const struct model_kind_info *kind = model_key_kind(object->key);
         if (kind != NULL && kind->sealed)
             continue;
+        core_verify_body(prune->agent->core, object->body);
         add_body(&prune->wanted, object->body);
         core_each_version(prune->agent->core, object->key, add_version, prune);
     }

@@ -158,7 +158,8 @@ static bool emit_all(struct merge *merge, const char *prefix)
 {
     struct list_cursor *cursor = merge->cursor;
     CORE_OBJECTS_FOREACH (object, merge->api->host.core, prefix, .after = cursor->after,
-                          .is_raw = true) {
+                          .is_raw = true,
+                          .is_unverified = list_verifies_later(cursor, merge->kind)) {
         if (!emit_implicit(merge, object->key))
             return false;
         const bool is_hidden = string_equal(cursor->after, object->key);

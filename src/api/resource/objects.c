@@ -101,6 +101,11 @@ static bool summarize(struct api *api, const struct store_object *object,
     return *ret_item != NULL;
 }
 
+bool list_verifies_later(const struct list_cursor *cursor, const struct model_kind_info *kind)
+{
+    return cursor->is_counting || kind->holds_data;
+}
+
 bool list_present(struct api *api, struct list_cursor *cursor, const struct store_object *object,
                   const struct model_kind_info *kind, list_item add, void *context)
 {
@@ -132,7 +137,8 @@ bool objects_each(struct api *api, const struct model_kind_info *kind, const cha
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-    CORE_OBJECTS_FOREACH (object, api->host.core, prefix, .after = cursor->after, .is_raw = true)
+    CORE_OBJECTS_FOREACH (object, api->host.core, prefix, .after = cursor->after, .is_raw = true,
+                          .is_unverified = list_verifies_later(cursor, kind))
         if (!list_present(api, cursor, object, kind, add, context))
             return false;
     return true;

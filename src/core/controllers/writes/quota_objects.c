@@ -19,7 +19,8 @@ void quota_each_object(const struct control *control, const struct store *store,
     const bool may_skip = control->finished_count > 0 && model_kind_is_workload(info) &&
                           (info->runs_to_completion || info->standalone);
     if (!may_skip || control->changes_count > 0) { /* A new object may have no workload yet. */
-        STORE_OBJECTS_FOREACH (object, store, prefix)
+        /* Secrets and ConfigMaps are only counted. */
+        STORE_OBJECTS_FOREACH (object, store, prefix, .is_unverified = info->holds_data)
             if (!may_skip || !quota_skips(control, object))
                 visit(context, object);
     } else {

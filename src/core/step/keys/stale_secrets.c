@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model/object/backup.h"
 #include "shoal/data_key.h"
+#include "shoal/durability.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
@@ -58,12 +59,14 @@ static bool needs_old_key(const struct data_keys *ring, struct bytes body)
 }
 
 /* Remembers the result, so that each step does not read all the Secrets of earlier steps. */
-static bool is_stale_secret(const struct data_keys *ring, const struct store_object *object)
+static bool is_stale_secret(const struct core *core, const struct data_keys *ring,
+                            const struct store_object *object)
 {
     static const char memo_key = 0;
     const uint64_t *known = memo_get(object->memo, &memo_key);
     if (known != NULL && *known == ring->digest)
         return false;
+    core_verify_body(core, object->body);
     if (needs_old_key(ring, object->body))
         return true;
     if (known == NULL)
@@ -75,8 +78,8 @@ static bool is_stale_secret(const struct data_keys *ring, const struct store_obj
 static bool each_stale_under(const struct core *core, const struct data_keys *ring,
                              const char *prefix, core_stale_secret_visit *visit, void *context)
 {
-    CORE_OBJECTS_FOREACH (object, core, prefix, .is_raw = true)
-        if (is_stale_secret(ring, object) && !visit(context, object))
+    CORE_OBJECTS_FOREACH (object, core, prefix, .is_raw = true, .is_unverified = true)
+        if (is_stale_secret(core, ring, object) && !visit(context, object))
             return false;
     return true;
 }

@@ -96,7 +96,7 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
                         object->version.node);
             walk->is_in_trail = true;
             walk->after = memcpy(walk->last_key, object->key, strlen(object->key) + 1);
-            return object;
+            return walk->is_unverified ? object : verified(store, head);
         }
     }
     return NULL;
@@ -105,7 +105,7 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
 size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max)
 {
     size_t count = 0;
-    STORE_OBJECTS_FOREACH (object, store, prefix)
+    STORE_OBJECTS_FOREACH (object, store, prefix, .is_unverified = true)
         if (++count == count_max)
             break;
     return count;

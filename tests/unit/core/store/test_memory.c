@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "store/count.h"
 #include "store/loops.h"
 #include "store/memory.h"
 #include "tests/unit/core/store/lib.h"
@@ -229,8 +230,12 @@ static void expect_verified_reads(const struct store *store, const char *key)
 {
     buf_auto_t message = BUF_INIT;
     verified_count = 0;
-    STORE_OBJECTS_FOREACH (object, store, "")
+    STORE_OBJECTS_FOREACH (object, store, "", .is_unverified = true)
         ck_assert_uint_eq(verified_count, 0);
+    ck_assert(store_count_objects(store, key, 1) == 1 && verified_count == 0);
+    STORE_OBJECTS_FOREACH (object, store, key)
+        ck_assert_uint_eq(verified_count, 1);
+    verified_count = 0;
     const struct store_object *object = store_object(store, key);
     ck_assert_uint_eq(verified_count, 1);
     ck_assert(store_object_by_uid(store, object->uid) == object && verified_count == 2);

@@ -43,6 +43,8 @@ struct store_objects_walk {
     const char *prefix;
     const char *after; /* Optional: start after this key. */
     bool is_raw;       /* Include quarantined objects. */
+    /* Saves reading large bodies from the disk. Call `store_verify_body` before using one. */
+    bool is_unverified;
 
     struct store_position position;
     bool is_in_trail;

@@ -21,8 +21,8 @@ struct store_memory {
 
 /* Call it at most once. */
 void store_use_memory(struct store *store, struct store_memory memory);
-/* The store verifies a version that it encodes, replaces, or finds by its key or UID. A walk does
- * not, because it may need only the keys. Call this before such a body leaves the agent. */
+/* The store verifies every version that it encodes, replaces or returns. Call this before using a
+ * body from a walk that `is_unverified`, or from an earlier step. */
 void store_verify_body(const struct store *store, struct bytes body);
 
 #endif
