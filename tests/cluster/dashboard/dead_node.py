@@ -59,7 +59,7 @@ def repairs(browser):
     check(get("", "node", "m3"), "a canceled removal has removed the node")
     click(browser, "data")
     question = click_and_answer(browser, "Fail over", True)
-    check("may be lost" in question and "powered off" in question, f"the failover asks {question!r}")
+    check("may be lost" in question and question.endswith("Is m3 powered off?"), f"the failover asks {question!r}")
     await_serving(NAMESPACE, "database", accepts=lambda pod: pod["spec"]["nodeName"] != "m3")
     check_rows(NAMESPACE, "first")
     open_dead_node(browser)

@@ -112,7 +112,9 @@ export async function failOver(report, claim) {
   const unfenced = plan.claims.find(({ fenced }) => !fenced);
   ask([...plan.claims.map(({ name, instantMs, replaced }) => `the writes to ${name} of the last ${duration(plan.nowMs - instantMs)} may be lost${replaced ? ', and a restore or adoption in that time is undone' : ''}`),
     plan.unfit && `the pod cannot run on ${plan.nodeName}: ${plan.unfit}`,
-    unfenced && `the pod may still be running on ${unfenced.from}. Continue only if that node is powered off`].filter(Boolean), `Fail over to the replica on ${plan.nodeName}?`);
+    unfenced && 'a node that is only unreachable keeps writing, so that data would have two writers'].filter(Boolean),
+  // As in `shoal node remove`, only the answer to this question states that the node is off.
+  unfenced ? `The volume fails over to ${plan.nodeName}. Is ${unfenced.from} powered off?` : `Fail over to the replica on ${plan.nodeName}?`);
   await waitFor(report, async () => {
     const { done, waitsFor } = await request(volumesPath('failover', claim, { nodeIsOff: Boolean(unfenced) }), { method: 'POST', body: plan });
     return !done && `the failover: ${waitsFor}`;
