@@ -113,7 +113,7 @@ case_a_volume_moves_off_a_node_that_cannot_write_its_state() {
         machine_exec m3 sh -c 'cat /dev/zero >>/var/lib/shoal/filler' 2>/dev/null || true
     done
     expect_fail 1 machine_exec m3 shoal volume move diary m2
-    expect_match "the advice" "try another node" "$output"
+    expect_match "the advice" "run the command on another node" "$output"
     machine_exec m1 shoal volume move diary m2 --timeout 20s
     expect_soon 30 "the pod has its data" diary_says 2
     expect_equal "its node" m2 "$(diary_node)"

@@ -30,7 +30,9 @@ json_t *backup_settings_read(struct agent *agent, struct error *error)
 {
     const struct store_object *object = core_get(agent->core, MODEL_BACKUP_SETTINGS_KEY);
     if (object == NULL) {
-        error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
+        error_set(error, ERROR_NOT_FOUND,
+                  MODEL_BACKUP_NOT_CONFIGURED
+                  ". To restore onto a new cluster, add --storage and --password-file instead");
         return NULL;
     }
     json_t *settings = model_body_parse(object->body);

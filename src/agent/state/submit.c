@@ -34,11 +34,13 @@ static bool cannot_store(const struct agent *agent, const struct core_request *r
 {
     const struct error *disk_error = state_error(agent);
     if (disk_error->code != ERROR_NONE)
-        error_set(error, disk_error->code, "this node cannot store data: %.900s; try another node",
+        error_set(error, disk_error->code,
+                  "this node cannot store data: %.900s; run the command on another node",
                   disk_error->message);
     else if (disk_is_low(agent->disk) && request->verb != CORE_DELETE)
         error_set(error, ERROR_NO_SPACE,
-                  "the disk of node %s is full and accepts only deletions; try another node",
+                  "the disk of node %s is full and accepts only deletions; run the command on "
+                  "another node",
                   agent->name);
     return error->code != ERROR_NONE;
 }
