@@ -284,6 +284,9 @@ struct core_request {
      * that key has changed since the version `companion_hlc` (proto/commits.md 7). */
     const char *companion_key;
     uint64_t companion_hlc;
+    /* A local write only encodes the current content differently, so any concurrent change
+     * prevails over it (proto/state.md 3.12). */
+    bool is_reissue;
     bool dry_run;
     bool confirms_base; /* A dry run asks the coordinator too, as a write would. */
     /* The write raises the usage of a ResourceQuota. Until it is stored or has failed, no other

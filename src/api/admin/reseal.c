@@ -87,7 +87,8 @@ static size_t seal_some(struct api_request *caller)
         const struct core_request request = {.verb = CORE_REPLACE,
                                              .key = stale->items[i].key,
                                              .body = {sealed->data, sealed->size_bytes},
-                                             .precondition_hlc = stale->items[i].hlc};
+                                             .precondition_hlc = stale->items[i].hlc,
+                                             .is_reissue = true};
         /* A concurrent write used the new key, and the next step retries other failures. */
         if (i + 1 < count)
             api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);

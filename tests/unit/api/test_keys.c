@@ -212,11 +212,28 @@ static void install_data_key(void)
     rig_submit(&rig, &request);
 }
 
+/* Of the latest version of a Secret on the disk. A version that is no reissue has none. */
+static uint64_t original_hlc;
+
+static void note_original(const struct effect *effect)
+{
+    struct wire_object object;
+    struct wire_arena arena;
+    if (effect->table != EFFECT_TABLE_OBJECT || !bytes_have_prefix(effect->key, "secrets/"))
+        return;
+    wire_arena_init(&arena, 1);
+    ck_assert_int_eq(wire_object_decode(effect->payload, &arena, &object), WIRE_OK);
+    original_hlc = object.has_original ? object.original.hlc : 0;
+    wire_arena_fini(&arena);
+}
+
+/* As a reissue, it also loses to an update on a node that was cut off before the rotation. */
 START_TEST(a_secret_keeps_the_version_of_its_last_change)
 {
     static const char key[] = "secrets/default/s", url[] = "/api/v1/namespaces/default/secrets/s";
     static const char body[] = "{\"metadata\":{\"name\":\"s\"},\"data\":{\"k\":\"AAAA\"}}";
     struct model_reseal change;
+    rig.on_persist = note_original;
     install_data_key();
     again("POST", "/api/v1/namespaces/default/secrets", body, 201);
     const struct store_object *stored = core_get(rig.core, key);
@@ -231,6 +248,7 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
         ck_assert_ptr_null(json_object_get(response.json, "shoal"));
         ck_assert((stored = core_get(rig.core, key)) != NULL && stored->version.hlc > before_hlc);
         ck_assert(model_reseal_read(stored->body, &change) && change.hlc == written_hlc);
+        ck_assert_uint_eq(original_hlc, written_hlc);
     }
     response_free(&response);
     ask(&rig, "PATCH", "/api/v1/namespaces/default/secrets/s?fieldManager=m&fieldValidation=Strict",
@@ -240,6 +258,7 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
                   response.head, response.text);
     ck_assert((stored = core_get(rig.core, key)) != NULL &&
               !model_reseal_read(stored->body, &change));
+    ck_assert_uint_eq(original_hlc, 0);
 }
 END_TEST
 

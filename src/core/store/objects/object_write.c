@@ -201,7 +201,7 @@ int store_propose(struct store *store, struct instant now, const struct store_re
         return -1;
     ret_proposal->changes = true;
     ret_proposal->record = next_version(store, now, request, before);
-    if (is_unchanged)
+    if (is_unchanged || (keeps_uid && request->is_reissue))
         stamp_reissue(current, &ret_proposal->record);
     if (keeps_uid && request->verb != STORE_DELETE)
         ret_proposal->record.creator = object_version_creator(current);

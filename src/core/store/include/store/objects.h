@@ -40,6 +40,7 @@ struct store_request {
     bool dry_run;                    /* Validates without writing. */
     /* If nonzero, an unchanged body is reissued (proto/state.md 3.12), at this time or later. */
     wall_ms_t touch_wall_ms;
+    bool is_reissue; /* The body is the current content in another encoding. */
     /* Allows the write while the clock is unverified. For objects that clients never write. */
     bool no_client;
     bool uses_reserve;               /* Healing may depend on the write (store/limits.h). */
