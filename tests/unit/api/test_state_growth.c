@@ -1,10 +1,12 @@
-/* Under steady churn, a real state file stops growing. The run passes the limits on tombstones, on
- * the history of objects and on revisions, and the day for which a tombstone is young. */
+/* Under steady churn, a real state file stops growing. The first half of the run passes the limits
+ * on tombstones, on the history of objects and on revisions, and the times for which tombstones,
+ * released ports, freed registers and finished pods are kept. The longest of those is a day. */
 #include <check.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "tests/unit/api/client.h"
@@ -13,6 +15,7 @@
 #define JOBS "/apis/batch/v1/namespaces/default/jobs"
 
 enum { ROUNDS_COUNT = 400, ROUND_MS = 600000, SECRETS_COUNT = 8, TOMBSTONES_MAX = 400 };
+_Static_assert(ROUNDS_COUNT / 2 * ROUND_MS > 24 * 3600000, "half of the run must exceed a day");
 
 static struct rig rig;
 static struct prng prng;
@@ -101,6 +104,32 @@ static void churn_workloads(int round)
     request("PATCH", DEPLOYMENTS "/web", body);
 }
 
+/* These leave registers, records of finished pods, and objects that controllers have created. */
+static void churn_stateful(int round)
+{
+    static const char *const kinds[][2] = {
+        {"/apis/coordination.k8s.io/v1/namespaces/default/leases", "spec: {holderIdentity: a}"},
+        {"/apis/apps/v1/namespaces/default/statefulsets",
+         "spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: "
+         "{containers: [{name: c, image: i}]}}}"},
+        {"/apis/batch/v1/namespaces/default/cronjobs",
+         "spec: {schedule: '* * * * *', concurrencyPolicy: Forbid, jobTemplate: {spec: {template: "
+         "{spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}}}"},
+        {"/api/v1/namespaces/default/persistentvolumeclaims",
+         "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}"},
+        {"/api/v1/namespaces/default/pods",
+         "spec: {restartPolicy: Never, containers: [{name: c, image: i}]}"},
+    };
+    char text[512];
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
+        TEXT_FORMAT(text, "{metadata: {name: s%d}, %s}", round, kinds[i][1]);
+        request("POST", kinds[i][0], text);
+        TEXT_FORMAT(text, "%s/s%d", kinds[i][0], round - 1);
+        if (round > 0)
+            request("DELETE", text, NULL);
+    }
+}
+
 struct size {
     uint64_t file_bytes, records_count;
 };
@@ -112,6 +141,7 @@ static struct size churn(int begin, int end)
         churn_secrets(round);
         churn_namespace(round);
         churn_workloads(round);
+        churn_stateful(round);
         rig_skip(&rig, 10000);
         rig.now.boot_ms += ROUND_MS;
         rig.now.wall_ms += ROUND_MS;
@@ -138,6 +168,7 @@ START_TEST(the_state_file_levels_off)
     (void)churn(0, ROUNDS_COUNT / 4);
     const struct size half = churn(ROUNDS_COUNT / 4, ROUNDS_COUNT / 2),
                       end = churn(ROUNDS_COUNT / 2, ROUNDS_COUNT);
+    ck_assert_uint_gt(disk_count(state, DISK_OBJECTS), TOMBSTONES_MAX);
     /* A leak of one record in ten rounds would exceed this. */
     ck_assert_uint_lt(end.records_count, half.records_count + ROUNDS_COUNT / 20);
     /* The second half writes 55 MB. An unlucky run of sizes can still extend the file. */
