@@ -200,6 +200,24 @@ START_TEST(a_page_of_noise_anywhere)
 }
 END_TEST
 
+/* Any other error would leave the agent waiting for the disk, instead of repairing the file. */
+START_TEST(a_commit_reports_a_header_that_was_damaged_while_open)
+{
+    uint8_t noise[2 * PAGE_BYTES];
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    const int fd = open(fixture_path("state.mdb"), O_WRONLY | O_CLOEXEC);
+    memset(noise, 0x55, sizeof(noise));
+    ck_assert_int_eq(pwrite(fd, noise, sizeof(noise), 0), sizeof(noise));
+    put_text(batch, DISK_META, "a", "1");
+    ck_assert_int_lt(disk_commit(disk, batch, &fixture_error), 0);
+    ck_assert_msg(fixture_error.code == ERROR_CORRUPT, "%s", fixture_error.message);
+    close(fd);
+    disk_batch_free(batch);
+    disk_close(disk);
+}
+END_TEST
+
 START_TEST(one_changed_byte_of_a_value)
 {
     struct disk *disk = fixture_open();
@@ -282,6 +300,7 @@ int main(void)
     tcase_add_test(cases, a_page_of_noise_anywhere);
     tcase_add_test(cases, a_flipped_bit_in_the_structure);
     tcase_add_loop_test(cases, whatever_lmdb_writes_is_accepted, 0, 3);
+    tcase_add_test(cases, a_commit_reports_a_header_that_was_damaged_while_open);
     tcase_add_test(cases, one_changed_byte_of_a_value);
     tcase_add_test(cases, a_newer_or_missing_format);
     tcase_add_test(cases, an_interrupted_first_start);
