@@ -32,7 +32,7 @@ bool core_awaits_verdicts(const struct core *core);
 /* Returns true while the node waits for lost objects. A missing object may then be one that
  * restricts access, so rules and files that follow from objects must stay as they are. */
 bool core_awaits_lost_objects(const struct core *core);
-/* Returns true if it waits although it has no peer. It then takes the writes of administrators. */
+/* Returns true if it waits although it has no peer. It then takes the writes of local root. */
 bool core_awaits_administrator(const struct core *core);
 
 /* The problem of a node that runs without lost objects, until an administrator has seen to them. */

@@ -1,6 +1,6 @@
 /* Rejects reads as well as writes until the node has synchronized. Clients would act on a false 404
  * or empty list: Helm would reinstall a release with new passwords, and an operator would create a
- * second database. A damaged node without peers serves its administrators, with a warning. */
+ * second database. A damaged node without peers serves root on that node, with a warning. */
 #include "src/api/server/bootstrap.h"
 
 #include <string.h>
@@ -32,7 +32,9 @@ bool bootstrap_excludes(struct api_request *request)
     const struct route *route = request->route;
     if (core_has_synchronized(request->api->host.core))
         return false;
-    if (core_awaits_administrator(request->api->host.core) && access_is_owner(&request->user))
+    /* No token is accepted, because the lost write may have been its revocation. */
+    if (core_awaits_administrator(request->api->host.core) && !request->client.needs_auth &&
+        access_is_owner(&request->user))
         return false;
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shoal/durability.h"
 #include "shoal/problems.h"
 
 /* ---- host callbacks */
@@ -571,7 +572,7 @@ static json_t *usage_gpus(void *context, const char *pod_id, const char *contain
 
 struct rig_options {
     uint16_t http_port;
-    bool safe_mode, joining;
+    bool safe_mode, joining, is_damaged;
     size_t tombstones_max;
     uint8_t index; /* Of the node in its cluster. */
     bool has_hostname_label;
@@ -692,6 +693,12 @@ static const struct rig_host fakes = {
                 .each_route = requests_each},
 };
 
+static void restore_meta(struct rig *rig, const char *key, const char *value)
+{
+    ASSERT(core_restore(rig->core, EFFECT_TABLE_META, bytes_of_string(key), bytes_of_string(value),
+                        &ERROR_INIT) == 0);
+}
+
 static void init(struct rig *rig, struct rig_options options)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
@@ -702,6 +709,10 @@ static void init(struct rig *rig, struct rig_options options)
     effects_init(&rig->effects);
     rig->core = new_core(rig, options);
     give_key(rig);
+    if (options.is_damaged) {
+        restore_meta(rig, CORE_UNSYNCHRONIZED_KEY, "1");
+        restore_meta(rig, CORE_LOST_OBJECTS_KEY, CORE_LOST_ALONE);
+    }
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
     rig->host = fakes;
@@ -752,6 +763,11 @@ void rig_init_in_safe_mode(struct rig *rig)
 void rig_init_with_proxy(struct rig *rig)
 {
     init(rig, (struct rig_options){.http_port = 8000});
+}
+
+void rig_init_damaged(struct rig *rig)
+{
+    init(rig, (struct rig_options){.is_damaged = true});
 }
 
 void rig_init_joining(struct rig *rig)

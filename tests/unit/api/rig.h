@@ -122,6 +122,8 @@ void rig_init_with_proxy(struct rig *rig);
 void rig_init_in_safe_mode(struct rig *rig);
 /* Initializes a node that has joined a cluster but never hears from a peer. */
 void rig_init_joining(struct rig *rig);
+/* A single node whose damaged disk may have lost any object. */
+void rig_init_damaged(struct rig *rig);
 /* Initializes the node RIG_NODE + `index` of a larger cluster. It joins the node of index 0.
  * `capacity` may be NULL. */
 void rig_init_member(struct rig *rig, uint8_t index, const struct wire_resources *capacity);

@@ -324,6 +324,20 @@ START_TEST(a_node_without_state_serves_no_objects)
 }
 END_TEST
 
+/* The lost write may have revoked the token. */
+START_TEST(a_damaged_single_node_serves_no_token)
+{
+    struct response response;
+    char token[65];
+    rig_init_damaged(&rig);
+    EXPECT(&rig, "POST", "/shoal/v1/access", "{\"name\":\"a\",\"role\":\"admin\"}", 200, &response);
+    TEXT_COPY(token, at(&response, "token"));
+    response_free(&response);
+    ck_assert_int_eq(ask_as(&rig, token, "", "GET", CLAIMS, NULL, &response), 503);
+    response_free(&response);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/shared_volume_warning");
@@ -336,6 +350,7 @@ int main(void)
     tcase_add_test(c, only_the_edit_that_makes_a_second_instance_is_warned_about);
     tcase_add_test(c, a_cordon_warns_of_pods_that_no_other_node_can_run);
     tcase_add_test(c, a_node_without_state_serves_no_objects);
+    tcase_add_test(c, a_damaged_single_node_serves_no_token);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
