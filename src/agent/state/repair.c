@@ -30,7 +30,10 @@
 static const char *const dispensable_prefixes[] = {
     "configmaps/",
     "secrets/",
+    "services/",
     "deployments.apps/",
+    "replicasets.apps/",
+    "controllerrevisions.apps/",
     "daemonsets.apps/",
     "statefulsets.apps/",
     "horizontalpodautoscalers.autoscaling/",

@@ -137,6 +137,7 @@ static bool is_dispensable(const struct record *hit, enum damage damage)
     TEXT_FORMAT(kind, " %.*s ", (int)strcspn(hit->key, "./"), hit->key);
     return damage != IN_PAGE &&
            strstr(" configmaps secrets deployments daemonsets statefulsets roles "
+                  "services replicasets controllerrevisions "
                   "horizontalpodautoscalers rolebindings clusterroles clusterrolebindings ",
                   kind) != NULL;
 }
