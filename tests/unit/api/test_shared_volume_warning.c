@@ -328,9 +328,15 @@ END_TEST
 START_TEST(a_damaged_single_node_serves_no_token)
 {
     struct response response;
+    struct rig_connection connection;
     char token[65];
     rig_init_damaged(&rig);
-    EXPECT(&rig, "POST", "/shoal/v1/access", "{\"name\":\"a\",\"role\":\"admin\"}", 200, &response);
+    rig_connect(&rig, &connection);
+    put_request(&connection, "POST", "/shoal/v1/access", "", "{\"name\":\"a\",\"role\":\"admin\"}");
+    rig_turn(&rig, 3000);
+    take_response(&connection, &response);
+    rig_hang_up(&connection);
+    ck_assert_msg(response.status == 200, "%s", response.text);
     TEXT_COPY(token, at(&response, "token"));
     response_free(&response);
     ck_assert_int_eq(ask_as(&rig, token, "", "GET", CLAIMS, NULL, &response), 503);
