@@ -75,20 +75,32 @@ static void measure_costly(struct agent *agent)
     }
 }
 
+struct state_usage {
+    struct disk *disk;
+    struct disk_usage usage;
+};
+
+static void measure_state_file(void *context)
+{
+    struct state_usage *state = context;
+    disk_usage(state->disk, &state->usage);
+}
+
 void health_measure_limits(void *context, struct limits *ret_limits)
 {
     struct agent *agent = context;
     struct limit_usage *of = ret_limits->of;
-    struct disk_usage state;
+    struct state_usage state = {.disk = agent->disk};
     measure_costly(agent);
     *ret_limits = agent->health->costly;
-    disk_usage(agent->disk, &state);
+    crashes_run(&crashes_state_file, measure_state_file, &state);
     core_measure_limits(agent->core, ret_limits);
     api_measure_limits(agent->api, ret_limits);
     of[LIMIT_NAMESPACE_DNS_BYTES] = ingress_proxy_largest_namespace(agent);
     of[LIMIT_POLICY_PERCENT] = (struct limit_usage){policies_budget_percent(agent), 100};
     of[LIMIT_DISK_BYTES] = disk_space(agent->options->data_dir);
-    of[LIMIT_STATE_FILE_BYTES] = (struct limit_usage){state.used_bytes, state.file_bytes_max};
+    of[LIMIT_STATE_FILE_BYTES] =
+        (struct limit_usage){state.usage.used_bytes, state.usage.file_bytes_max};
     of[LIMIT_CSI_MOUNTS] = csi_mounts_usage(agent->csi);
     of[LIMIT_PEER_CONNECTIONS] =
         (struct limit_usage){net_stats(agent->net)->connections_count, NET_CONNECTIONS_MAX};

@@ -143,7 +143,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
     if (counts && worker_subject == &crashes_state_file) {
-        print("shoal: restarting, because a write to state.mdb crashed; it may be damaged\n");
+        print("shoal: restarting, because an access to state.mdb crashed; it may be damaged\n");
         agent_restart();
     }
     if (counts && gettid() == crashes.loop_tid)

@@ -59,7 +59,8 @@ void crashes_forget_culprits(void);
 void crashes_capture(struct trail_subject *ret_subject);
 /* Calls `run` on the calling worker thread, and attributes a crash in it to `subject`. */
 void crashes_run(const struct trail_subject *subject, void (*run)(void *context), void *context);
-/* The subject of a commit. LMDB can crash on a damaged page, so the agent then restarts itself. */
+/* The subject of any use of the state file after the start, even on the event loop. LMDB can crash
+ * on a damaged page, so the agent then blames no object and restarts itself. */
 extern const struct trail_subject crashes_state_file;
 
 #endif

@@ -178,12 +178,22 @@ static void close_mapped(uv_timer_t *timer)
         uv_timer_start(timer, close_mapped, mapped_close_some() ? 1 : MAPPED_OPEN_MS, 0);
 }
 
+static void map_committed(uv_timer_t *timer);
+
+static void map_some(void *context)
+{
+    struct agent *agent = context;
+    if (mapped_map_some(agent->disk, agent->state->committed_sequence))
+        uv_timer_start(&agent->state->map_timer, map_committed, 1, 0);
+}
+
 static void map_committed(uv_timer_t *timer)
 {
-    const struct agent *agent = timer->data;
-    if (mapped_map_some(agent->disk, agent->state->committed_sequence))
-        uv_timer_start(timer, map_committed, 1, 0);
-    if (mapped_is_used() && !uv_is_active((uv_handle_t *)&agent->state->close_timer))
+    struct agent *agent = timer->data;
+    if (!mapped_is_used())
+        return;
+    crashes_run(&crashes_state_file, map_some, agent);
+    if (!uv_is_active((uv_handle_t *)&agent->state->close_timer))
         uv_timer_start(&agent->state->close_timer, close_mapped, MAPPED_OPEN_MS, 0);
 }
 
