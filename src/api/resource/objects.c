@@ -101,11 +101,6 @@ static bool summarize(struct api *api, const struct store_object *object,
     return *ret_item != NULL;
 }
 
-bool list_verifies_later(const struct list_cursor *cursor, const struct model_kind_info *kind)
-{
-    return cursor->is_counting || kind->holds_data;
-}
-
 bool list_present(struct api *api, struct list_cursor *cursor, const struct store_object *object,
                   const struct model_kind_info *kind, list_item add, void *context)
 {

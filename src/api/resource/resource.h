@@ -106,7 +106,11 @@ bool list_present(struct api *api, struct list_cursor *cursor, const struct stor
                   const struct model_kind_info *kind, list_item add, void *context);
 /* Returns true if `list_present` verifies the bodies that it reads. A selector then skips Secrets
  * and ConfigMaps without reading them from the disk. */
-bool list_verifies_later(const struct list_cursor *cursor, const struct model_kind_info *kind);
+static inline bool list_verifies_later(const struct list_cursor *cursor,
+                                       const struct model_kind_info *kind)
+{
+    return cursor->is_counting || kind->holds_data;
+}
 /* Visits the stored objects of a kind, as clients see them. */
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context);

@@ -9,11 +9,11 @@
 #include "base/memory.h"
 #include "model/object/backup.h"
 #include "shoal/data_key.h"
-#include "shoal/durability.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
+#include "store/memory.h"
 
 /* The base64 digits that cover the fingerprint. */
 #define FINGERPRINT_DIGITS 12
@@ -66,7 +66,7 @@ static bool is_stale_secret(const struct core *core, const struct data_keys *rin
     const uint64_t *known = memo_get(object->memo, &memo_key);
     if (known != NULL && *known == ring->digest)
         return false;
-    core_verify_body(core, object->body);
+    store_verify_body(core->store, object->body);
     if (needs_old_key(ring, object->body))
         return true;
     if (known == NULL)
