@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "os/file.h"
+#include "os/thread.h"
 
 /* Keeps a fault that the repair does not remove from using a whole CPU, like RestartSec=. */
 #define DELAY_S           1
@@ -22,6 +23,8 @@ static void *execute_again(void *unused)
     MEM_AUTO char **words = MEM_NEW_ARRAY(char *, command.size_bytes + 1);
     for (size_t at = 0, count = 0; at < command.size_bytes; at += strlen(words[count++]) + 1)
         words[count] = (char *)command.data + at;
+    signal(SIGTERM, SIG_DFL); /* The event loop may no longer handle these. */
+    signal(SIGINT, SIG_DFL);
     (void)sleep(DELAY_S);
     signal(SIGCHLD, SIG_IGN); /* The next run knows no children, and would leave them as zombies. */
     (void)close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC); /* LMDB leaves its file open. */
@@ -35,7 +38,7 @@ static void *execute_again(void *unused)
 _Noreturn void agent_restart(void)
 {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, execute_again, NULL) == 0)
+    if (thread_start(&thread, 0, execute_again, NULL, &ERROR_INIT) == 0)
         (void)pthread_join(thread, NULL);
     _exit(1);
 }

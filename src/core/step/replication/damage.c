@@ -26,9 +26,7 @@ bool core_awaits_lost_objects(const struct core *core)
 
 bool core_awaits_administrator(const struct core *core)
 {
-    return core_awaits_lost_objects(core) && core->damage.had_no_peers &&
-           member_live_count(core->members) == 1 &&
-           registers_roster(core->registers)->voters_count <= 1;
+    return damage_waits_alone(core);
 }
 
 bool damage_has_lost_votes(const struct core *core, uint64_t node)

@@ -2,14 +2,21 @@
 #ifndef SHOAL_STEP_REPLICATION_DAMAGE_H
 #define SHOAL_STEP_REPLICATION_DAMAGE_H
 
-#include "shoal/durability.h"
 #include "src/core/step/core_internal.h"
+
+/* Implements `core_awaits_administrator`. */
+static inline bool damage_waits_alone(const struct core *core)
+{
+    return core->damage.had_no_peers && core->bootstrap.pending &&
+           member_live_count(core->members) == 1 &&
+           registers_roster(core->registers)->voters_count <= 1;
+}
 
 /* Returns true if this node must take no part in coordinated writes, because a quorum may rely on
  * it for a write that it has lost. */
 static inline bool damage_abstains(const struct core *core)
 {
-    return core->damage.has_lost_objects && !core_awaits_administrator(core) &&
+    return core->damage.has_lost_objects && !damage_waits_alone(core) &&
            (registers_has_lost_votes(core->registers) ||
             register_roster_has(registers_roster(core->registers), core->node));
 }
