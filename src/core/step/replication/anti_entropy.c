@@ -155,7 +155,7 @@ void rounds_due(struct core *core)
     core->rounds_behind -= core->rounds_behind > 0;
     core->sync_boot_ms = core->now.boot_ms + prng_between(&core->prng, period_ms - period_ms / 4,
                                                           period_ms + period_ms / 4);
-    const uint64_t voter = damage_next_peer(core);
+    const uint64_t voter = bootstrap_lacks_records(core) ? 0 : damage_next_peer(core);
     if (voter != 0) {
         rounds_sync_with(core, voter);
         rounds_hurry(core);

@@ -84,8 +84,7 @@ bool damage_has_heard_live_voters(const struct core *core)
 uint64_t damage_next_peer(struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
-    if (!(damage_abstains(core) || core_awaits_lost_objects(core)) ||
-        bootstrap_lacks_records(core) || roster->epoch == 0)
+    if (!(damage_abstains(core) || core_awaits_lost_objects(core)) || roster->epoch == 0)
         return 0;
     const size_t first = prng_below(&core->prng, roster->voters_count);
     for (size_t i = 0; i < roster->voters_count; i++) {
