@@ -2,13 +2,17 @@
 
 #include <errno.h>
 #include <getopt.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arena.h"
 #include "base/assert.h"
+#include "base/buf.h"
 #include "base/text.h"
 #include "model/validation/suggest.h"
+#include "src/cli/cli_internal.h"
 
 /* getopt_long() returns this plus the option's index. It is above every short option letter. */
 #define LONG_FIRST 1000
@@ -202,6 +206,24 @@ void arguments_inherit(struct cli_arguments *arguments, const struct cli_argumen
                 .option = option_of(arguments, before->given[i].option->name),
                 .value = before->given[i].value,
             };
+}
+
+void arguments_imply(struct cli_arguments *arguments, const char *name, const char *value)
+{
+    if (cli_values_count(arguments, name) == 0 && arguments->given_count < ARGUMENTS_GIVEN_MAX)
+        arguments->given[arguments->given_count++] =
+            (struct argument_given){.option = option_of(arguments, name), .value = value};
+}
+
+char *cli_keep(struct cli *cli, const char *format, ...)
+{
+    buf_auto_t text = BUF_INIT;
+    va_list list;
+    va_start(list, format);
+    buf_vprintf(&text, format, list);
+    va_end(list);
+    return memcpy(arena_alloc(cli->texts, text.size_bytes + 1, 1), buf_text(&text),
+                  text.size_bytes + 1);
 }
 
 /* ---- Accessors */

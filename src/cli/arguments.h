@@ -21,7 +21,8 @@ struct cli_arguments {
     size_t given_count;
     char **operands;
     size_t operands_count;
-    const char *context_namespace; /* The namespace of the kubeconfig's context, or NULL. */
+    /* The namespace of the kubeconfig's context or of the directory's project, or NULL. */
+    const char *context_namespace;
 };
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command);
@@ -33,6 +34,8 @@ int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsi
                     struct error *error);
 /* Copies the options given before the command name. Asserts that the command accepts them. */
 void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before);
+/* Adds an option as though the user had given it, unless they have. `value` is NULL for a flag. */
+void arguments_imply(struct cli_arguments *arguments, const char *name, const char *value);
 
 /* Returns true if the command has this option. */
 bool arguments_accepts(const struct cli_arguments *arguments, const char *name);

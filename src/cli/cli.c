@@ -6,12 +6,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/arena.h"
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "model/validation/suggest.h"
 #include "os/clock.h"
 #include "src/cli/arguments.h"
+#include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 
 const struct cli_option cli_options_remote[] = {
@@ -235,8 +238,10 @@ static int run_command(struct cli *cli, const struct cli_command *command,
         help_command(cli, command, cli->io.out);
         return CLI_OK;
     }
-    if (command->remote)
+    if (command->remote && command != &command_compose) /* Its own command does. */
         cli_choose_target(cli, &arguments);
+    if (command->resolve != NULL && command->resolve(cli, &arguments, &error) < 0)
+        return error.code != ERROR_NONE ? cli_fail(cli, &error) : CLI_FAILURE;
     int code = check_operands(cli, &arguments);
     return code == CLI_OK ? command->run(cli, &arguments) : code;
 }
@@ -257,6 +262,65 @@ static int run_words(struct cli *cli, const struct cli_arguments *before)
     buf_fini(&match.subcommands);
     return code;
 }
+
+/* Runs the command line, with an alias at its start expanded. */
+static int run_expanded(struct cli *cli, struct cli_arguments *before)
+{
+    size_t replaced_count = 0, count = 0;
+    const char *alias =
+        cli_command_alias(before->operands, before->operands_count, &replaced_count);
+    if (alias == NULL)
+        return run_words(cli, before);
+    MEM_AUTO char *text = mem_strdup(alias);
+    MEM_AUTO char **words = MEM_NEW_ARRAY(char *, strlen(alias) + before->operands_count);
+    for (char *rest = text; rest != NULL;)
+        words[count++] = strsep(&rest, " ");
+    for (size_t i = replaced_count; i < before->operands_count; i++)
+        words[count++] = before->operands[i];
+    before->operands = words;
+    before->operands_count = count;
+    return run_words(cli, before);
+}
+
+/* The options that select the project stay apart, because -f and -p mean other things to `logs`. */
+static int run_in_project(struct cli *cli, const struct cli_arguments *arguments)
+{
+    static const char *const commands[] = {
+        "attach", "build",        "config", "convert", "cp", "down",     "exec",
+        "logs",   "port-forward", "ps",     "restart", "rm", "rollback", "run",
+        "start",  "stop",         "up",     "version", NULL};
+    if (arguments->operands_count == 0)
+        return cli_usage_error(cli, arguments, "specify a command, such as up, ps or logs");
+    if (!string_in_list(arguments->operands[0], commands))
+        return cli_unknown_command(cli, cli_keep(cli, "compose %s", arguments->operands[0]));
+    struct cli_arguments before = *arguments;
+    before.given_count = 0;
+    for (size_t i = 0; i < arguments->given_count; i++)
+        if (!convert_is_project_option(arguments->given[i].option->name))
+            before.given[before.given_count++] = arguments->given[i];
+    cli->compose = arguments;
+    return run_expanded(cli, &before);
+}
+
+static const struct cli_option compose_options[] = {
+    CONVERT_PROJECT_OPTIONS, CLI_OPTION_NAMESPACE, {.name = NULL}};
+
+const struct cli_command command_compose = {
+    .name = "compose",
+    .synopsis = "COMMAND [ARGUMENT...]",
+    .summary = "Run a command with the syntax of Docker Compose",
+    .description =
+        "COMMAND is up, ps, logs, exec, run, cp, attach, port-forward, restart, stop, start, rm,\n"
+        "rollback, down, build, config or convert. Each also works without `compose`. With it,\n"
+        "these options come before COMMAND, and names always refer to services.",
+    .examples = "shoal compose up -d\n"
+                "shoal compose -f other.yaml logs -f web",
+    .options = compose_options,
+    .operands = CLI_OPERANDS_COMMANDS,
+    .own_operands = 1,
+    .remote = true,
+    .run = run_in_project,
+};
 
 static int run(struct cli *cli, int argc, char **argv)
 {
@@ -284,15 +348,18 @@ static int run(struct cli *cli, int argc, char **argv)
         help_overview(cli, requested ? cli->io.out : cli->io.err);
         return requested ? CLI_OK : CLI_USAGE;
     }
-    return run_words(cli, &before);
+    return run_expanded(cli, &before);
 }
 
 int cli_main(const struct cli_program *program, const struct cli_io *io, int argc, char **argv)
 {
-    struct cli cli = {.program = program, .io = *io};
+    struct arena texts;
+    struct cli cli = {.program = program, .io = *io, .texts = &texts};
+    arena_init(&texts, 0);
     signal(SIGPIPE, SIG_IGN); /* Report a lost connection as an error. */
     int code = run(&cli, argc, argv);
     cli_disconnect(&cli);
+    arena_fini(&texts);
     return output_finish(&cli, code);
 }
 

@@ -5,6 +5,7 @@
 #include "cli/cli.h"
 #include "src/cli/commands.h"
 
+struct arena;
 struct buf;
 struct cli_target;
 struct client;
@@ -18,6 +19,8 @@ struct cli {
     struct catalog *catalog;   /* See client/catalog.h. Created on first use. */
     json_t *confirmed;         /* The set of warnings that the user has accepted, or NULL. */
     const char *averted_harm;  /* The code of a warning that the command prevents, or NULL. */
+    const struct cli_arguments *compose; /* The options of `shoal compose`, or NULL without it. */
+    struct arena *texts;                 /* For cli_keep(). */
 };
 
 /* ---- cli.c */
@@ -41,6 +44,13 @@ int cli_unknown_command(struct cli *cli, const char *name);
 
 /* Returns what to use instead of a former command or another tool's, or NULL. */
 const char *cli_command_hint(const char *word);
+/* Returns the command line that another tool's command stands for, such as "get pods", or NULL.
+ * Sets `ret_count` to the number of `words` that it replaces. */
+const char *cli_command_alias(char *const *words, size_t count, size_t *ret_count);
+
+/* ---- arguments.c */
+/* Returns a formatted string that lives as long as `cli`. */
+char *cli_keep(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- connect.c */
 /* Starts a new login through the identity provider of the kubeconfig's context. */

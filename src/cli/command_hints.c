@@ -1,4 +1,5 @@
-/* Hints that map the commands of kubectl, docker and earlier releases to their equivalents. */
+/* Maps the commands of kubectl, docker and earlier releases to their equivalents. An alias runs its
+ * equivalent. A hint only names it, because the arguments or the effect differ. */
 #include <string.h>
 
 #include "base/array.h"
@@ -6,48 +7,53 @@
 #include "src/cli/cli_internal.h"
 
 static const struct {
+    const char *first, *second; /* `second` is NULL for a single word. */
+    const char *line;
+} aliases[] = {
+    {"cluster-info", NULL, "status"}, {"image", "ls", "image list"},
+    {"image", "remove", "image rm"},  {"images", NULL, "image list"},
+    {"info", NULL, "status"},         {"load", NULL, "image load"},
+    {"nodes", NULL, "get nodes"},     {"pipeline", "list", "get pipelines,pipelineruns"},
+    {"pods", NULL, "get pods"},       {"pull", NULL, "image pull"},
+    {"rmi", NULL, "image rm"},        {"stats", NULL, "top pods"},
+    {"volume", "ls", "volume list"},
+};
+
+static const struct {
     const char *word;
     const char *hint;
 } hints[] = {
     {"auth", "use `kubectl auth can-i`, or `shoal access list` to see credentials"},
-    {"build", "`shoal image build -t NAME DIR` builds an image from a Dockerfile"},
     {"cat", "`shoal get KIND NAME -o yaml` shows an object"},
-    {"cluster-info", "`shoal status` shows the cluster"},
-    {"compose", "`shoal up` and `shoal down` run a Compose project"},
-    {"config", "`shoal kubeconfig merge` adds a cluster to your kubeconfig; --context selects one"},
+    {"compose create", "`shoal up --wait=false` creates the services, and starts them"},
+    {"compose events", "`shoal events --watch` shows events"},
+    {"compose images", "`shoal image list -n NAMESPACE` lists images"},
+    {"compose kill", "`shoal stop SERVICE` stops a service"},
+    {"compose ls", "`shoal get deployments -A --show-labels` shows the project of each service"},
+    {"compose port", "`shoal ps` shows the published ports"},
+    {"compose pull", "`shoal up --pull always` pulls images, and updates their services"},
+    {"compose push", "`shoal image push` pushes an image; the cluster needs no registry"},
+    {"compose scale", "`shoal scale deployment/SERVICE --replicas COUNT` scales a service"},
+    {"compose stats", "`shoal top pods` shows CPU and memory usage"},
+    {"compose top", "`shoal exec SERVICE ps` lists the processes of a service"},
     {"history",
      "it is now `shoal admin history`; for a workload's revisions, use `shoal rollout history`"},
-    {"image ls", "`shoal image list` lists images"},
-    {"image remove", "`shoal image rm` removes images"},
-    {"images", "`shoal image list` lists images"},
-    {"info", "`shoal status` shows the cluster"},
+    {"images", "`shoal image list` lists images"}, /* For `get images`. */
     {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` show details"},
     {"join", "`shoal node add USER@HOST` adds a node to the cluster"},
     {"kill", "`shoal delete pod NAME` terminates a pod"},
     {"lease reset", "`shoal node remove NAME...` takes over from voters that are gone"},
     {"lease show", "`shoal get lease NAME -o yaml` shows a lease"},
-    {"load", "`shoal image load FILE` loads an image archive"},
     {"ls", "`shoal get KIND` lists objects"},
-    {"nodes", "`shoal get nodes` lists nodes"},
-    {"pipeline list", "`shoal get pipelines,pipelineruns` lists pipelines and their runs"},
     {"pipeline logs",
      "use `shoal logs pipelinerun/RUN`, or `shoal logs job/RUN-STEP` for one step"},
     {"plan", "`shoal apply --dry-run -f FILE` shows which pods would start and stop"},
-    {"pods", "`shoal get pods` lists pods"},
-    {"ps", "`shoal get pods` lists pods"},
-    {"pull", "pods pull their images automatically; `shoal image pull` pulls one in advance"},
     {"quarantine", "it is now `shoal admin quarantine`"},
     {"replace", "`shoal apply -f FILE` updates existing objects"},
-    {"restart", "`shoal rollout restart KIND/NAME` performs a rolling restart"},
-    {"rm", "`shoal delete KIND NAME` removes an object"},
-    {"rmi", "`shoal image rm` removes images"},
     {"set env", "`shoal edit KIND NAME` changes environment variables"},
     {"set resources", "`shoal edit KIND NAME` changes requests and limits"},
     {"set-aside", "it is now `shoal admin set-aside`"},
-    {"start", "`shoal agent` starts a node, `shoal apply -f FILE` a workload"},
     {"state", "it is now `shoal admin state`"},
-    {"stats", "`shoal top pods` shows CPU and memory usage"},
-    {"stop", "`shoal delete KIND NAME` stops a workload"},
     {"taint", "`shoal edit node NAME` changes its spec.taints"},
 };
 
@@ -63,4 +69,25 @@ const char *cli_command_hint(const char *word)
     if (string_in_list(word, node_commands))
         return "this binary has only the client, so run that command on a node";
     return NULL;
+}
+
+/* `docker build` has a tag, and `docker compose build` has none. */
+static bool is_image_build(char *const *words, size_t count)
+{
+    for (size_t i = 1; i < count && string_equal(words[0], "build"); i++)
+        if (string_has_prefix(words[i], "-t") || string_has_prefix(words[i], "--tag"))
+            return true;
+    return false;
+}
+
+const char *cli_command_alias(char *const *words, size_t count, size_t *ret_count)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(aliases); i++) {
+        *ret_count = aliases[i].second != NULL ? 2 : 1;
+        if (count >= *ret_count && string_equal(words[0], aliases[i].first) &&
+            (*ret_count == 1 || string_equal(words[1], aliases[i].second)))
+            return aliases[i].line;
+    }
+    *ret_count = 1;
+    return is_image_build(words, count) ? "image build" : NULL;
 }

@@ -12,9 +12,17 @@
 #define CLI_COMMANDS(HEADING, COMMAND) \
     HEADING("Compose projects") \
         COMMAND(up) \
+        COMMAND(ps) \
+        COMMAND(restart) \
+        COMMAND(stop) \
+        COMMAND(start) \
+        COMMAND(rm) \
         COMMAND(rollback) \
         COMMAND(down) \
+        COMMAND(build) \
+        COMMAND(config) \
         COMMAND(convert) \
+        COMMAND(compose) \
     HEADING("Objects") \
         COMMAND(apply) \
         COMMAND(diff) \

@@ -19,19 +19,35 @@ static const char *label_for(struct compose_source *source, const char *name)
     return json_text(source_keep(source, json_string(label)));
 }
 
-struct compose_project *compose_project_load(const struct compose_options *options)
+static int load_or_find(const struct compose_options *options, bool is_optional,
+                        struct compose_project **ret_project)
 {
     struct compose_project *project = MEM_NEW(struct compose_project);
     project->source = source_new(options);
+    project->source->is_optional = is_optional;
     discover_project(project, options);
-    if (project->source->errors_count > 0) {
-        /* An unset variable often causes the error. */
+    const bool has_failed = project->source->errors_count > 0;
+    if (has_failed) /* An unset variable often causes the error. */
         compose_project_print_notes(project, true);
+    *ret_project = has_failed || project->name == NULL ? NULL : project;
+    if (*ret_project != NULL)
+        project->label = label_for(project->source, project->name);
+    else
         compose_project_free(project);
-        return NULL;
-    }
-    project->label = label_for(project->source, project->name);
+    return has_failed ? -1 : 0;
+}
+
+struct compose_project *compose_project_load(const struct compose_options *options)
+{
+    struct compose_project *project = NULL;
+    (void)load_or_find(options, false, &project);
     return project;
+}
+
+int compose_project_find(const struct compose_options *options,
+                         struct compose_project **ret_project)
+{
+    return load_or_find(options, true, ret_project);
 }
 
 static void clear_services(struct compose_project *project)
@@ -77,6 +93,11 @@ static json_t *escape_model(json_t *value)
     return copy != NULL ? copy : json_incref(value);
 }
 
+json_t *compose_project_public_model(const struct compose_project *project)
+{
+    return escape_model(project->model);
+}
+
 void compose_project_print_model(const struct compose_project *project, FILE *out)
 {
     json_auto_t *escaped = escape_model(project->model);
@@ -99,6 +120,26 @@ bool compose_project_has_workload(const struct compose_project *project, const c
 {
     return has_service_named(json_object_get(project->model, "services"), name) ||
            has_service_named(project->source->inactive_services, name);
+}
+
+static const char *find_service_key(json_t *services, const char *name)
+{
+    if (has_key(services, name))
+        return name;
+    JSON_OBJECT_FOREACH (key, service, services)
+        if (name[0] != '\0' && text_is(service, "container_name", name))
+            return key;
+    return NULL;
+}
+
+json_t *compose_project_workload_name(const struct compose_project *project, const char *name)
+{
+    char workload[NAME_BYTES_MAX];
+    const char *key = find_service_key(json_object_get(project->model, "services"), name);
+    if (key == NULL && (key = find_service_key(project->source->inactive_services, name)) == NULL)
+        return NULL;
+    convert_name(workload, "%s", key);
+    return json_string(workload);
 }
 
 const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name)

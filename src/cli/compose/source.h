@@ -32,6 +32,7 @@ struct compose_source {
     const struct model_document *document;
     size_t size_bytes; /* The total that `source_charge` has counted. */
     size_t errors_count;
+    bool is_optional;        /* It is no error if the search finds no Compose file. */
     json_t *errors;          /* The set of printed errors. */
     json_t *details;         /* Maps the line of each detail to its "field" and "format". */
     json_t *notes;           /* Maps each kind of note to such a map. */

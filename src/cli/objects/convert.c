@@ -1,8 +1,10 @@
-/* shoal convert: prints the manifests of a Compose project. */
+/* shoal convert and config: print the manifests or the model of a Compose project. */
 #include "src/cli/objects/convert.h"
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/yaml_writer.h"
 #include "src/cli/output/output.h"
 
@@ -12,24 +14,47 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-static struct compose_strings values_of(const struct cli_arguments *arguments, const char *name,
+bool convert_is_project_option(const char *name)
+{
+    static const struct cli_option selecting[] = {CONVERT_PROJECT_OPTIONS};
+    for (size_t i = 0; i < ARRAY_LENGTH(selecting); i++)
+        if (string_equal(selecting[i].name, name))
+            return true;
+    return false;
+}
+
+static struct compose_strings values_of(const struct cli *cli,
+                                        const struct cli_arguments *arguments, const char *name,
                                         const char *storage[static ARGUMENTS_GIVEN_MAX])
 {
-    size_t count = cli_values_count(arguments, name);
-    for (size_t i = 0; i < count; i++)
-        storage[i] = cli_value_at(arguments, name, i);
+    const struct cli_arguments *lines[] = {cli->compose, arguments};
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_LENGTH(lines); i++) {
+        if (lines[i] == NULL || !arguments_accepts(lines[i], name))
+            continue;
+        for (size_t k = 0; k < cli_values_count(lines[i], name) && count < ARGUMENTS_GIVEN_MAX; k++)
+            storage[count++] = cli_value_at(lines[i], name, k);
+    }
     return (struct compose_strings){.items = storage, .count = count};
+}
+
+static const char *last_value_of(const struct cli *cli, const struct cli_arguments *arguments,
+                                 const char *name)
+{
+    const char *storage[ARGUMENTS_GIVEN_MAX];
+    const struct compose_strings values = values_of(cli, arguments, name, storage);
+    return values.count > 0 ? values.items[values.count - 1] : NULL;
 }
 
 struct compose_options convert_options(struct cli *cli, const struct cli_arguments *arguments,
                                        struct convert_storage *storage)
 {
     return (struct compose_options){
-        .files = values_of(arguments, "filename", storage->files),
-        .env_files = values_of(arguments, "env-file", storage->env_files),
-        .profiles = values_of(arguments, "profile", storage->profiles),
-        .project_name = cli_value(arguments, "project-name"),
-        .project_directory = cli_value(arguments, "project-directory"),
+        .files = values_of(cli, arguments, "filename", storage->files),
+        .env_files = values_of(cli, arguments, "env-file", storage->env_files),
+        .profiles = values_of(cli, arguments, "profile", storage->profiles),
+        .project_name = last_value_of(cli, arguments, "project-name"),
+        .project_directory = last_value_of(cli, arguments, "project-directory"),
         .environment = cli->io.environment,
         .in = cli->io.in,
         .err = cli->io.err,
@@ -84,6 +109,16 @@ static int print_manifests(struct cli *cli, struct compose_project *project)
     return print(cli, project->objects, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
+static int print_model(struct cli *cli, const struct compose_project *project, bool is_yaml)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *model = compose_project_public_model(project);
+    if (is_yaml)
+        return output_document(cli, model, true, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;
+    compose_project_print_model(project, cli->io.out);
+    return CLI_OK;
+}
+
 static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct compose_project *project = convert_load_project(cli, arguments);
@@ -91,7 +126,7 @@ static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
     if (project == NULL)
         return CLI_FAILURE;
     if (cli_flag(arguments, "model", false))
-        compose_project_print_model(project, cli->io.out);
+        code = print_model(cli, project, false);
     else
         code = print_manifests(cli, project);
     compose_project_print_notes(project, true);
@@ -112,4 +147,46 @@ const struct cli_command command_convert = {
                 "shoal convert --model   # like docker compose config --format json",
     .options = options,
     .run = run_convert,
+};
+
+static const struct cli_option config_options[] = {
+    CONVERT_PROJECT_OPTIONS,
+    {.name = "format", .value = "yaml|json", .help = "Output format (default: yaml)"},
+    {.name = "services", .help = "Print only the names of the services"},
+    {.name = "quiet", .letter = 'q', .help = "Only validate the project"},
+    {.name = NULL},
+};
+
+static int run_config(struct cli *cli, const struct cli_arguments *arguments)
+{
+    const char *format = cli_value(arguments, "format");
+    if (cli_operands_count(arguments) > 0)
+        return cli_usage_error(cli, arguments,
+                               "this prints a Compose project; to add a cluster to your "
+                               "kubeconfig, use `shoal kubeconfig merge`");
+    struct compose_project *project = convert_load_project(cli, arguments);
+    int code = CLI_OK;
+    if (project == NULL)
+        return CLI_FAILURE;
+    if (cli_flag(arguments, "services", false)) {
+        JSON_OBJECT_FOREACH (name, service, json_object_get(project->model, "services"))
+            cli_print(cli, name);
+    } else if (!cli_flag(arguments, "quiet", false)) {
+        code = print_model(cli, project, format == NULL || string_equal(format, "yaml"));
+    }
+    compose_project_print_notes(project, true);
+    compose_project_free(project);
+    return code;
+}
+
+const struct cli_command command_config = {
+    .name = "config",
+    .synopsis = "[-f FILE]",
+    .summary = "Print a Compose project after merging and interpolation",
+    .description = "The output includes the values of variables.",
+    .examples = "shoal config\n"
+                "shoal config --services",
+    .options = config_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .run = run_config,
 };

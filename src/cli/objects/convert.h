@@ -1,4 +1,4 @@
-/* The options that select a Compose project, shared by `convert`, `up`, `run` and `down`. */
+/* The options that select a Compose project, shared by the commands that load one. */
 #ifndef SHOAL_CLI_OBJECTS_CONVERT_H
 #define SHOAL_CLI_OBJECTS_CONVERT_H
 
@@ -27,7 +27,9 @@ struct convert_storage {
         *profiles[ARGUMENTS_GIVEN_MAX];
 };
 
-/* Returns the values of those options. The result points into `storage`. */
+bool convert_is_project_option(const char *name);
+/* Returns the values of those options, including the ones of `shoal compose`. The result points
+ * into `storage`. */
 struct compose_options convert_options(struct cli *cli, const struct cli_arguments *arguments,
                                        struct convert_storage *storage);
 /* Loads the project that those options select. Returns NULL after printing the errors. */

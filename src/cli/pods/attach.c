@@ -1,5 +1,6 @@
 /* shoal attach: connects to the standard streams of a container's main process. */
 #include "src/cli/pods/session.h"
+#include "src/cli/project/context.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
@@ -18,7 +19,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_attach = {
     .name = "attach",
-    .synopsis = "POD | KIND/NAME",
+    .synopsis = "SERVICE | POD | KIND/NAME",
     .summary = "Attach to a running container",
     .description =
         "Stays attached until the container exits. Detaching leaves the container running, but\n"
@@ -29,5 +30,6 @@ const struct cli_command command_attach = {
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
+    .resolve = context_resolve_pod,
     .run = run,
 };

@@ -12,6 +12,7 @@
 #include "os/thread.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/pods/session.h"
+#include "src/cli/project/context.h"
 #include "tar/tarball.h"
 
 static const struct cli_option options[] = {
@@ -168,5 +169,6 @@ const struct cli_command command_cp = {
     .options = options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,
+    .resolve = context_resolve_paths,
     .run = run,
 };

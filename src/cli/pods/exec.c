@@ -1,11 +1,13 @@
 /* shoal exec: runs a command in a running container. */
 #include "src/cli/pods/session.h"
+#include "src/cli/project/context.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     CLI_OPTION_CONTAINER,
     {.name = "stdin", .letter = 'i', .help = "Pass stdin to the container"},
     {.name = "tty", .letter = 't', .help = "Allocate a TTY for the command"},
+    {.name = "no-tty", .letter = 'T', .help = "Allocate no TTY for a service, even on a terminal"},
     {.name = NULL},
 };
 
@@ -19,15 +21,19 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_exec = {
     .name = "exec",
-    .synopsis = "POD | KIND/NAME [--] COMMAND [ARGUMENT...]",
+    .synopsis = "SERVICE | POD | KIND/NAME [--] COMMAND [ARGUMENT...]",
     .summary = "Execute a command in a container",
-    .description = "Exits with the command's exit code. Any agent can reach any pod.",
-    .examples = "shoal exec -it web-0 sh                       # a shell\n"
+    .description = "Exits with the command's exit code. Any agent can reach any pod. As in "
+                   "Compose, the command\n"
+                   "for a service gets stdin, and a TTY if it runs on a terminal.",
+    .examples = "shoal exec web sh                             # in a project's directory\n"
+                "shoal exec -it web-0 sh                       # a shell\n"
                 "shoal exec deployment/web cat /etc/hosts\n"
                 "tar -c site | shoal exec -i web-0 tar -x -C /srv",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .own_operands = 2,
     .remote = true,
+    .resolve = context_resolve_exec,
     .run = run,
 };

@@ -9,6 +9,8 @@
 #include "src/cli/output/output.h"
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/logs_selection.h"
+#include "src/cli/pods/pod_select.h"
+#include "src/cli/project/context.h"
 
 #define LINES_MAX          1000000000L
 #define TAIL_WITH_SELECTOR 10 /* kubectl's default with a selector. */
@@ -36,7 +38,7 @@ static const struct cli_option options[] = {
     {.name = "since-time",
      .value = "TIME",
      .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},
-    {.name = "timestamps", .help = "Prefix each line with its timestamp"},
+    {.name = "timestamps", .letter = 't', .help = "Prefix each line with its timestamp"},
     {.name = "prefix",
      .help = "Prefix each line with its pod and container (default: if there are several)"},
     {.name = "max-log-requests",
@@ -62,9 +64,11 @@ static int build_query(const struct cli_arguments *arguments, long tail, struct 
     wall_ms_t ignored = 0;
     const char *since = cli_value(arguments, "since");
     const char *since_time = cli_value(arguments, "since-time");
-    if (wants_history(arguments))
+    const char *lines = cli_value(arguments, "tail");
+    const bool wants_all = lines != NULL && string_equal(lines, "all");
+    if (wants_history(arguments) || wants_all)
         tail = -1;
-    if (arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
+    if (!wants_all && arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
         return -1;
     if (since != NULL && duration_parse(since, &since_ms, error) < 0)
         return error_prefix(error, "--since");
@@ -110,20 +114,6 @@ static int stream(struct cli *cli, struct client *client, const struct cli_argum
         .idle_timeout_ms = cli_flag(arguments, "follow", false) ? CLIENT_IDLE_TIMEOUT_NEVER : 0,
     };
     return client_call(client, &request, NULL, error);
-}
-
-/* If no pod has the given name but a Deployment does, suggests that in the error. */
-static void explain_missing(struct client *client, const struct cli_arguments *arguments,
-                            struct error *error)
-{
-    const char *name = cli_operand(arguments, 0);
-    struct error ignored = ERROR_INIT;
-    json_auto_t *deployment = NULL;
-    if (error->code == ERROR_NOT_FOUND && strchr(name, '/') == NULL &&
-        resource_get(client, model_kind_info(MODEL_KIND_DEPLOYMENT), resource_namespace(arguments),
-                     name, &deployment, &ignored) == 0)
-        error_set(error, ERROR_NOT_FOUND,
-                  "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name, name);
 }
 
 static int show_one(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
@@ -212,6 +202,23 @@ static int show(struct cli *cli, struct client *client, const struct cli_argumen
     return show_many(cli, client, arguments, selection, query, error);
 }
 
+/* A name without a kind stands for a workload if no pod has it. */
+static int show_named(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                      struct logs_selection *selection, const char *query, struct error *error)
+{
+    if (show(cli, client, arguments, selection, query, error) == 0)
+        return 0;
+    if (error->code != ERROR_NOT_FOUND || selection->pod == NULL || selection->kind != NULL)
+        return -1;
+    json_auto_t *workload =
+        pod_select_workload(client, selection->namespace_name, selection->pod, &selection->kind);
+    if (workload == NULL)
+        return -1;
+    selection->name = selection->pod;
+    selection->pod = NULL;
+    return show(cli, client, arguments, selection, query, error);
+}
+
 /* Prints the logs of `selection`, which has a source and `tail`, and frees it. */
 static int logs_run(struct cli *cli, const struct cli_arguments *arguments,
                     struct logs_selection *selection)
@@ -229,11 +236,8 @@ static int logs_run(struct cli *cli, const struct cli_arguments *arguments,
                          &error) < 0) /* Validate before sending any request. */
         code = cli_usage_error(cli, arguments, "%s", error.message);
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
-             show(cli, client, arguments, selection, buf_text(&query), &error) < 0) {
-        if (client != NULL && selection->pod != NULL)
-            explain_missing(client, arguments, &error);
+             show_named(cli, client, arguments, selection, buf_text(&query), &error) < 0)
         code = cli_fail(cli, &error);
-    }
     logs_selection_fini(selection);
     return code;
 }
@@ -259,19 +263,22 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_logs = {
     .name = "logs",
-    .synopsis = "POD | KIND/NAME | -l LABELS",
+    .synopsis = "[SERVICE...] | POD | KIND/NAME | -l LABELS",
     .summary = "Print the logs of a container",
     .description =
         "Any agent can fetch the logs of any pod from the pod's node. Logs of several pods are\n"
         "merged in timestamp order. With --since or --since-time, the output includes deleted\n"
         "pods and earlier restarts, as far as the nodes have retained their logs.",
-    .examples = "shoal logs web-0\n"
-                "shoal logs -f deployment/web            # all its pods, including new ones\n"
-                "shoal logs deployment/web --since 24h   # including the pods that were replaced\n"
-                "shoal logs -l app=shop --since 5m\n"
-                "shoal logs web-0 --previous --tail 20   # output before the last restart",
+    .examples =
+        "shoal logs -f                           # all services of the directory's project\n"
+        "shoal logs web-0\n"
+        "shoal logs -f deployment/web            # all its pods, including new ones\n"
+        "shoal logs deployment/web --since 24h   # including the pods that were replaced\n"
+        "shoal logs -l app=shop --since 5m\n"
+        "shoal logs web-0 --previous --tail 20   # output before the last restart",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
+    .resolve = context_resolve_logs,
     .run = run_logs,
 };

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -25,6 +26,20 @@ bool pod_select_belongs(const struct model_kind_info *kind, const json_t *object
         if (!json_equal(json_object_get(field_at(pod, "metadata.labels"), key), value))
             return false;
     return json_object_size(selector) > 0;
+}
+
+json_t *pod_select_workload(struct client *client, const char *namespace_name, const char *name,
+                            const struct model_kind_info **ret_kind)
+{
+    static const enum model_kind kinds[] = {MODEL_KIND_DEPLOYMENT, MODEL_KIND_STATEFULSET,
+                                            MODEL_KIND_JOB};
+    json_t *workload = NULL;
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
+        *ret_kind = model_kind_info(kinds[i]);
+        if (resource_get(client, *ret_kind, namespace_name, name, &workload, &ERROR_INIT) == 0)
+            return workload;
+    }
+    return NULL;
 }
 
 int pod_select_explain(const struct model_kind_info *kind, const json_t *workload, const char *name,

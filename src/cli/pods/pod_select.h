@@ -12,6 +12,10 @@ struct cli;
 int pod_select(struct cli *cli, struct client *client, const char *namespace_name,
                const char *typed, struct buf *name, struct error *error);
 
+/* Returns a new reference to the Deployment, StatefulSet or Job of this name, or NULL. */
+json_t *pod_select_workload(struct client *client, const char *namespace_name, const char *name,
+                            const struct model_kind_info **ret_kind);
+
 /* Returns true if objects of this kind have pods: workloads and Services. */
 bool pod_select_supports(const struct model_kind_info *kind);
 /* Returns true if the workload owns the pod, or the Service selects it. */

@@ -14,6 +14,7 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/pods/pod_select.h"
 #include "src/cli/pods/service_port.h"
+#include "src/cli/project/context.h"
 #include "websocket/websocket.h"
 
 #define PORTS_MAX  32
@@ -391,7 +392,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_port_forward = {
     .name = "port-forward",
-    .synopsis = "POD | KIND/NAME [LOCAL:]REMOTE...",
+    .synopsis = "SERVICE | POD | KIND/NAME [LOCAL:]REMOTE...",
     .summary = "Forward local ports to a pod",
     .description = "Runs until Ctrl-C. Ports that listen only on the pod's loopback address are "
                    "reachable too.\n"
@@ -402,5 +403,6 @@ const struct cli_command command_port_forward = {
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
+    .resolve = context_resolve_pod,
     .run = run,
 };

@@ -8,6 +8,7 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "src/cli/objects/convert.h"
+#include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 
 static const struct cli_option options[] = {
@@ -148,8 +149,7 @@ static int remove_project(const struct project *project, const struct cli_argume
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
                       remove_volumes(project, objects, deletes_volumes, error) < 0;
     if (!has_failed && json_array_size(objects) == 0)
-        fprintf(project->cli->io.err, "Namespace %s has nothing of project %s.\n",
-                project->namespace_name, project->compose->name);
+        return home_fail_absent(project, error);
     return has_failed ? -1 : 0;
 }
 
@@ -165,7 +165,7 @@ static int run_down(struct cli *cli, const struct cli_arguments *arguments)
     if (project.compose == NULL ||
         (deletes_volumes && compose_project_convert(project.compose) < 0))
         code = CLI_FAILURE;
-    else if (cli_connect(cli, arguments, &project.client, &error) < 0 ||
+    else if (home_connect(&project, arguments, &error) < 0 ||
              remove_project(&project, arguments, &error) < 0)
         code = cli_fail(cli, &error);
     compose_project_free(project.compose);

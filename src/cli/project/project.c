@@ -35,7 +35,8 @@ static const enum model_kind kinds[] = {
 int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    const char *timeout = cli_value(arguments, "timeout");
+    const char *timeout =
+        arguments_accepts(arguments, "timeout") ? cli_value(arguments, "timeout") : NULL;
     *project = (struct project){.cli = cli,
                                 .namespace_name = resource_namespace(arguments),
                                 .is_dry_run = arguments_accepts(arguments, "dry-run") &&
@@ -146,13 +147,20 @@ int project_list_kind(const struct project *project, const struct model_kind_inf
     return result;
 }
 
-static int list_kinds(const struct project *project, bool only_configs, json_t **ret_objects,
+static bool is_config_kind(const struct model_kind_info *kind)
+{
+    return kind->holds_data;
+}
+
+/* Lists all kinds if `is_chosen` is NULL. */
+static int list_kinds(const struct project *project,
+                      bool (*is_chosen)(const struct model_kind_info *kind), json_t **ret_objects,
                       struct error *error)
 {
     *ret_objects = json_array();
     for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
         const struct model_kind_info *kind = model_kind_info(kinds[i]);
-        if ((kind->holds_data || !only_configs) &&
+        if ((is_chosen == NULL || is_chosen(kind)) &&
             project_list_kind(project, kind, *ret_objects, error) < 0)
             return -1;
     }
@@ -161,12 +169,25 @@ static int list_kinds(const struct project *project, bool only_configs, json_t *
 
 int project_list_configs(const struct project *project, json_t **ret_configs, struct error *error)
 {
-    return list_kinds(project, true, ret_configs, error);
+    return list_kinds(project, is_config_kind, ret_configs, error);
+}
+
+int project_list_workloads(const struct project *project, json_t **ret_workloads,
+                           struct error *error)
+{
+    return list_kinds(project, compose_is_workload, ret_workloads, error);
 }
 
 int project_list(const struct project *project, json_t **ret_objects, struct error *error)
 {
-    return list_kinds(project, false, ret_objects, error);
+    return list_kinds(project, NULL, ret_objects, error);
+}
+
+bool project_is_service_pod(const struct project *project, const json_t *pod, const char *workload)
+{
+    return field_at(pod, "metadata.ownerReferences") != NULL &&
+           string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) &&
+           string_equal(project_label(pod, "app"), workload);
 }
 
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error)
@@ -228,16 +249,14 @@ int project_delete_object(const struct project *project, const json_t *object, s
     return result < 0 && error->code == ERROR_NOT_FOUND ? 0 : result;
 }
 
-/* The pods of a CronJob belong to its Jobs. A one-off pod has the same labels, but no owner. */
+/* The pods of a CronJob belong to its Jobs. */
 static bool is_pod_of(const struct project *project, const json_t *pod, const json_t *workload)
 {
     if (project_kind(workload)->standalone)
         return json_equal(field_at(pod, "metadata.uid"), field_at(workload, "metadata.uid"));
     if (!project_kind(workload)->has_indirect_pods)
         return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
-    return field_at(pod, "metadata.ownerReferences") != NULL &&
-           string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) &&
-           string_equal(project_label(pod, "app"), project_name(workload));
+    return project_is_service_pod(project, pod, project_name(workload));
 }
 
 /* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project

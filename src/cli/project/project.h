@@ -13,6 +13,7 @@ struct project {
     struct client *client;
     struct compose_project *compose;
     const char *namespace_name;
+    bool may_move; /* Nobody has chosen that namespace. */
     bool is_dry_run;
     bool writes_as_editor; /* Writes have at most the rights of an editor of the namespace. */
     const char *timeout;   /* As the user wrote it. */
@@ -53,8 +54,14 @@ int project_list_kind(const struct project *project, const struct model_kind_inf
 int project_list_configs(const struct project *project, json_t **ret_configs, struct error *error);
 /* Gets a new array of the project's objects in the cluster, workloads first. */
 int project_list(const struct project *project, json_t **ret_objects, struct error *error);
+/* Gets a new array of the project's workloads. */
+int project_list_workloads(const struct project *project, json_t **ret_workloads,
+                           struct error *error);
 /* Gets a new array of the namespace's pods. */
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error);
+
+/* Returns true if the pod is one of the project's workload of this name, and not a one-off pod. */
+bool project_is_service_pod(const struct project *project, const json_t *pod, const char *workload);
 
 /* Sends `body` to the object's path, or for a POST to its collection. Does nothing in a dry run. */
 int project_write(const struct project *project, const char *method, const json_t *object,

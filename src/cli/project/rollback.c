@@ -9,6 +9,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/table.h"
 #include "src/cli/project/history.h"
+#include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/up.h"
 
@@ -130,19 +131,20 @@ static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct project project;
+    struct convert_storage storage;
     struct compose_project named = {.label = NULL}, *loaded = NULL;
     if (cli_operands_count(arguments) > 1)
         return cli_usage_error(cli, arguments, "specify at most one project");
     int code = project_init(&project, cli, arguments);
     if (code != CLI_OK)
         return code;
-    named.label = cli_operands_count(arguments) == 1 ? cli_operand(arguments, 0)
-                                                     : cli_value(arguments, "project-name");
+    named.label = cli_operands_count(arguments) == 1
+                      ? cli_operand(arguments, 0)
+                      : convert_options(cli, arguments, &storage).project_name;
     if (named.label == NULL && (loaded = convert_load_project(cli, arguments)) == NULL)
         return cli_usage_error(cli, arguments, "name the project to roll back without its files");
     project.compose = loaded != NULL ? loaded : &named;
-    if (cli_connect(cli, arguments, &project.client, &error) < 0 ||
-        roll_back(&project, arguments, &error) < 0)
+    if (home_connect(&project, arguments, &error) < 0 || roll_back(&project, arguments, &error) < 0)
         code = cli_fail(cli, &error);
     compose_project_free(loaded);
     return code;

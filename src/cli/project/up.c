@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 
 static const struct cli_option options[] = {
@@ -118,10 +119,21 @@ int up_init(struct up *up, struct cli *cli)
     return project_init(&up->project, cli, arguments);
 }
 
+/* A project that collides with another one gets its own namespace, if it can. */
+static int validate_or_move(struct up *up, struct error *error)
+{
+    if (up_validate(up, error) == 0)
+        return 0;
+    if (!up->collides || !home_move(&up->project))
+        return -1;
+    *error = ERROR_INIT;
+    return up_validate(up, error);
+}
+
 int up_prepare(struct up *up, struct error *error)
 {
     bool has_failed = up_keep_claims(up, error) < 0 || up_name_configs(up, error) < 0 ||
-                      up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
+                      validate_or_move(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
                       origin_check(&up->project, up->arguments, error) < 0 ||
                       up_pull(up, error) < 0 || up_build(up, error) < 0 ||
                       up_add_image_volumes(up, error) < 0 || up_upload(up, error) < 0 ||
@@ -134,6 +146,7 @@ static int deploy(struct up *up, struct error *error)
     json_auto_t *objects = NULL, *orphans = NULL;
     bool has_failed = up_prepare(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
     if (!has_failed) {
+        home_remember(&up->project, up->arguments);
         orphans = find_orphans(up, objects);
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
         origin_record(&up->project, up->arguments);
@@ -155,7 +168,7 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
     if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
         code = CLI_FAILURE;
     else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
-             cli_connect(cli, arguments, &up.project.client, &error) < 0 || deploy(&up, &error) < 0)
+             home_connect(&up.project, arguments, &error) < 0 || deploy(&up, &error) < 0)
         code = cli_fail(cli, &error);
     if (up.project.compose != NULL) {
         (void)fflush(cli->io.out);

@@ -57,6 +57,7 @@ struct up {
     bool reverts;   /* Undoes its changes if it fails. */
     bool waits;     /* Also for the services that nothing depends on, and for the URLs. */
     bool recreates; /* Replaces the pods even if nothing has changed. */
+    bool collides;  /* Validation has found an object of another project. */
     struct up_service *services; /* In the order of `compose_project.services`. */
     size_t services_count;
     uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
@@ -135,6 +136,8 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
 
 /* up_build.c: builds the images of the selected services, and puts them in their workloads. */
 int up_build(struct up *up, struct error *error);
+/* Only builds, and fails if there is nothing to build. */
+int up_build_selected(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
 bool up_needs_administrator(const json_t *workload);
 

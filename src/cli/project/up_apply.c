@@ -6,9 +6,9 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
-#include "src/cli/client/patch.h"
 #include "src/cli/objects/apply.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
 /* Each step relies on the ones before it, so no write may be accepted without its coordinator. */
@@ -138,6 +138,7 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
         return -1;
     *error = ERROR_INIT;
     int result = live != NULL ? check_owner(project, live, error) : 0;
+    up->collides = result < 0 && project_label(live, COMPOSE_LABEL_PROJECT)[0] != '\0';
     if (result == 0 && field_text(live, "metadata.deletionTimestamp")[0] != '\0')
         result = error_set(error, ERROR_CONFLICT,
                            "it is being deleted; run `shoal up` again once it is gone");
@@ -301,11 +302,7 @@ static int delete_job(const struct up *up, struct up_service *service, struct er
 /* Sets the annotation of `rollout restart`. Later applies keep it, since its manager differs. */
 static int restart(const struct project *project, struct applied *applied, struct error *error)
 {
-    json_auto_t *patch =
-        json_pack("{s:{s:{s:{s:{s:o}}}}}", "spec", "template", "metadata", "annotations",
-                  UP_ANNOTATION_RESTARTED,
-                  json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
-    int result = project_write(project, "PATCH", applied->object, PATCH_MERGE, patch, error);
+    int result = stopping_restart(project, applied->object, error);
     snprintf(applied->result, RESULT_BYTES, "restarted");
     return result;
 }
@@ -329,6 +326,8 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
+    if (result == 0 && stopping_is_stopped(service->live))
+        result = stopping_undo(project, service->live, error);
     if (result == 0 && !project_kind(manifest)->runs_to_completion)
         result = apply_rollout(up, service, &applied, error);
     else if (result == 0 && !(runs_again && project->is_dry_run))

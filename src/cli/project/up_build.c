@@ -101,7 +101,8 @@ static int build_image(struct up *up, const struct compose_build *build, const c
         .arguments_count = json_object_size(build->args),
         .labels_count = json_object_size(build->labels),
         .secrets_count = json_object_size(build->secrets),
-        .no_cache = build->no_cache,
+        .no_cache = build->no_cache || (arguments_accepts(up->arguments, "no-cache") &&
+                                        cli_flag(up->arguments, "no-cache", false)),
         .quiet = cli_flag(up->arguments, "quiet-build", false),
     };
     struct inputs inputs = {
@@ -183,6 +184,20 @@ static int build_service(struct up *up, const struct up_service *service, struct
         compose_service_set_image(service->compose, buf_text(&reference));
     json_decref(build.tags);
     return result;
+}
+
+int up_build_selected(struct up *up, struct error *error)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->compose->build == NULL || service->stage == UP_SKIPPED)
+            continue;
+        if (build_service(up, service, error) < 0)
+            return error_prefix(error, "cannot build %s", service->compose->name);
+        count++;
+    }
+    return count > 0 ? 0 : error_set(error, ERROR_NOT_FOUND, "no selected service has `build`");
 }
 
 int up_build(struct up *up, struct error *error)

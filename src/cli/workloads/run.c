@@ -16,6 +16,7 @@
 #include "src/cli/output/output.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/pods/session.h"
+#include "src/cli/project/context.h"
 #include "src/cli/project/one_off.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/run_job.h"
@@ -490,5 +491,6 @@ const struct cli_command command_run = {
     .operands = CLI_OPERANDS_OTHER,
     .own_operands = 1,
     .remote = true,
+    .resolve = context_resolve_run,
     .run = run,
 };

@@ -427,6 +427,8 @@ const struct model_own_name model_own_names[] = {
     {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
     {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},
     {"compose.shoal.dev/directory", NULL, "Identifies the directory of a Compose project.", TEXT},
+    {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
+     NUMBER},
     {"compose.shoal.dev/image-volume", NULL, "The service and path of a PVC for an image's VOLUME.",
      TEXT},
     {"restore.shoal.dev/backup", NULL, "The backup from which a PVC got its data.", TEXT},

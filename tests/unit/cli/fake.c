@@ -24,6 +24,7 @@ const char *fake_home;
 const char *fake_editor;
 uint32_t fake_editor_takes_ms;
 const char *fake_kubeconfig_variable;
+const char *fake_namespaces;
 char fake_server[512];
 
 /* The fake agent. All connections share one script. */
@@ -33,6 +34,7 @@ static struct {
     size_t opened_count;
     size_t body_bytes;
     bool body_was_chunked;
+    bool is_for_project;
     uv_loop_t *loop;
 } agent;
 
@@ -76,6 +78,10 @@ static void put_response(struct connection *connection, const struct fake_exchan
 static const struct fake_exchange *next_exchange(const struct connection *connection)
 {
     const char *request = buf_text(&connection->request);
+    static struct fake_exchange namespaces = {.status = 200};
+    namespaces.body = fake_namespaces != NULL ? fake_namespaces : "{\"items\":[]}";
+    if (agent.is_for_project && string_equal(request, "GET /api/v1/namespaces"))
+        return &namespaces;
     ck_assert_msg(agent.next < agent.script_count, "unexpected request: %s", request);
     const struct fake_exchange *exchange = &agent.script[agent.next++];
     if (exchange->request != NULL)
@@ -292,6 +298,8 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
                               const char *const *arguments)
 {
     static const struct cli_command *const no_commands[] = {NULL};
+    static const char *const project_commands[] = {"compose", "down", "rollback",
+                                                   "run",     "up",   NULL};
     struct cli_program program = fake_program;
     program.commands = no_commands;
     struct fake_run run = {.code = -1};
@@ -318,6 +326,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
         fputs(fake_input, io.in);
     rewind(io.in);
     fake_script(script, script_count);
+    agent.is_for_project = argc > 1 && string_in_list(copies[1], project_commands);
     run.code = cli_main(&program, &io, argc, argv);
     (void)fclose(io.in);
     (void)fclose(io.out);

@@ -49,6 +49,10 @@ extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */
 /* The addresses, token and TLS name that the last transport was created with. */
 extern char fake_server[512];
 
+/* The response to the list of namespaces with which a command for a project starts. It is not part
+ * of the script. NULL means an empty list. */
+extern const char *fake_namespaces;
+
 /* The program under test. Tests may set its hooks. */
 extern struct cli_program fake_program;
 

@@ -16,6 +16,9 @@ static const struct misuse misuses[] = {
     {{"gett", "pods"}, 2, "unknown command 'gett'; did you mean 'get'?"},
     {{"frobnicate"}, 2, "unknown command 'frobnicate' (see 'shoal help all')"},
     {{"replace", "web"}, 2, "unknown command 'replace': `shoal apply"},
+    {{"compose", "pull"}, 2, "unknown command 'compose pull': `shoal up --pull always`"},
+    {{"config", "view"}, 2, "use `shoal kubeconfig merge`"},
+    {{"build", "-t", "x", "--zzz"}, 2, "image build: unknown option"},
     {{"image"}, 2, "specify a subcommand: shoal image build, load, list"},
     {{"admin", "quarantine"}, 2, "specify a subcommand: shoal admin quarantine list, release"},
     {{"admin", "state", "sxve"}, 2, "did you mean 'admin state save'?"},
@@ -90,6 +93,7 @@ struct use {
 /* Equivalent command lines with different orders and spellings. */
 static const struct use uses[] = {
     {{"get", "pods"}, "GET /api/v1/namespaces/default/pods"},
+    {{"pods", "-n", "prod"}, "GET /api/v1/namespaces/prod/pods"},
     {{"get", "po", "-n", "prod"}, "GET /api/v1/namespaces/prod/pods"},
     {{"get", "-nprod", "Pods"}, "GET /api/v1/namespaces/prod/pods"},
     {{"get", "pod", "--namespace=prod"}, "GET /api/v1/namespaces/prod/pods"},

@@ -548,17 +548,20 @@ START_TEST(test_logs)
     fake_run_fini(&run);
     static const struct fake_exchange none[] = {
         {.status = 404, .body = "{\"message\":\"pods \\\"x\\\" not found in namespace default\"}"},
-        {.request = "GET " DEPLOYMENTS "/x", .status = 404, .body = "{}"}};
+        {.request = "GET " DEPLOYMENTS "/x", .status = 404, .body = "{}"},
+        {.status = 404},
+        {.status = 404}};
     run = FAKE_RUN(none, "logs", "x");
     ck_assert_int_eq(run.code, 1);
     ck_assert_str_eq(run.err, "shoal: pods \"x\" not found in namespace default\n");
     fake_run_fini(&run);
     static const struct fake_exchange a_deployment[] = {
         {.status = 404, .body = "{}"},
-        {.request = "GET " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT}};
+        {.request = "GET " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
+        {.request = "GET " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
+        {.status = 200, .body = "{\"items\":[]}"}};
     run = FAKE_RUN(a_deployment, "logs", "web");
-    ck_assert_str_eq(run.err, "shoal: pod web not found; did you mean: shoal logs "
-                              "deployment/web\n");
+    EXPECT_HAS(run.err, "the deployment web has no pods");
     fake_run_fini(&run);
 }
 END_TEST

@@ -24,17 +24,68 @@ static const char *project_file(void)
                                      "volumes: {data: {}}\n");
 }
 
+#define NO_OBJECTS NO_WORKLOADS, NOTHING, NOTHING, NOTHING
+#define FOREIGN_VOLUME                                                                             \
+    {.request = "GET " CORE "persistentvolumeclaims/data",                                         \
+     .status = 200,                                                                                \
+     .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"blog\"}}}"}
+
+/* The user may not create a namespace, or someone else has one of that name. */
 START_TEST(up_refuses_the_volume_of_another_project)
 {
-    static const struct fake_exchange script[] = {
-        {.request = "GET " CORE "persistentvolumeclaims/data",
-         .status = 200,
-         .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"blog\"}}}"},
-    };
+    const struct fake_exchange script[] = {
+        FOREIGN_VOLUME,
+        NO_OBJECTS,
+        {.request = "POST /api/v1/namespaces", .status = _i == 0 ? 403 : 409}};
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, "nothing was changed: persistentvolumeclaim/data");
     EXPECT_HAS(run.err, "belongs to project blog");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(up_never_moves_a_project_that_has_objects)
+{
+    static const struct fake_exchange script[] = {FOREIGN_VOLUME,
+                                                  {.status = 200, .body = "{\"items\":[{}]}"},
+                                                  NO_WORKLOADS,
+                                                  NOTHING,
+                                                  NOTHING};
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    EXPECT_HAS(run.err, "belongs to project blog");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define HOME(name, directory)                                                                      \
+    "{" METADATA "\"" name                                                                         \
+    "\",\"annotations\":{\"projects.compose.shoal.dev/shop\":\"[\\\"" directory "\\\"]\"}}}"
+
+static const struct {
+    const char *namespaces, *expected;
+} homes[] = {
+    {"", "namespace default has nothing of project shop"},
+    {HOME("a", "/elsewhere"), "namespace default has nothing"},
+    {HOME("a", "/"), "namespace a has nothing"},
+    {HOME("shop", "*"), "namespace shop has nothing"},
+    {HOME("a", "/") "," HOME("default", "/"), "namespace default has nothing"},
+    {HOME("a", "/") "," HOME("b", "/"), "deployed to the namespaces a, b; choose one"},
+};
+
+START_TEST(down_finds_the_namespace_of_its_directory)
+{
+    char body[512];
+    static const struct fake_exchange script[] = {NO_OBJECTS, NO_ONE_OFFS};
+    TEXT_FORMAT(body, "{\"items\":[%s]}", homes[_i].namespaces);
+    fake_namespaces = body;
+    struct fake_run run = fake_run_list(
+        script, strstr(homes[_i].expected, "nothing") != NULL ? ARRAY_LENGTH(script) : 0,
+        (const char *const[]){"compose", "-f", project_file(), "--project-directory", "/", "down",
+                              NULL});
+    fake_namespaces = NULL;
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, homes[_i].expected);
     fake_run_fini(&run);
 }
 END_TEST
@@ -627,7 +678,9 @@ int main(void)
 {
     Suite *suite = suite_create("cli/project");
     TCase *tests = tcase_create("project");
-    tcase_add_test(tests, up_refuses_the_volume_of_another_project);
+    tcase_add_loop_test(tests, up_refuses_the_volume_of_another_project, 0, 2);
+    tcase_add_test(tests, up_never_moves_a_project_that_has_objects);
+    tcase_add_loop_test(tests, down_finds_the_namespace_of_its_directory, 0, ARRAY_LENGTH(homes));
     tcase_add_loop_test(tests, up_refuses_to_switch_the_storage_of_a_service, 0, 2);
     tcase_add_test(tests, up_keeps_a_directory_in_its_volume);
     tcase_add_test(tests, down_keeps_the_volumes_of_a_namesake_that_is_down);

@@ -185,17 +185,20 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
     char name[NAME_BYTES_MAX];
     const char *host = field_text(route, "host");
     const char *prefix = has_key(route, "path") ? field_text(route, "path") : "/";
-    json_t *annotations = json_object(), *tls = tls_of(route, annotations);
+    /* A canary has the URL and the certificate of the primary route. */
+    const bool is_canary = has_key(route, "canary");
+    json_t *annotations = json_object(), *tls = is_canary ? NULL : tls_of(route, annotations);
     json_auto_t *origin = json_sprintf("%s%s of %s", host, prefix, service->result->name);
     json_t *rule = json_pack("{s:s, s:{s:[{s:s, s:s, s:{s:{s:s, s:{s:I}}}}]}}", "host", host,
                              "http", "paths", "path", prefix, "pathType", "Prefix", "backend",
                              "service", "name", backend, "port", "number", (json_int_t)port);
-    add_endpoint(service, (struct compose_endpoint){.host = host,
-                                                    .path = prefix,
-                                                    .port = tls != NULL ? 443 : 80,
-                                                    .container_port = (uint16_t)port,
-                                                    .https = tls != NULL});
-    convert_name(name, "%s%s", host, prefix);
+    if (!is_canary)
+        add_endpoint(service, (struct compose_endpoint){.host = host,
+                                                        .path = prefix,
+                                                        .port = tls != NULL ? 443 : 80,
+                                                        .container_port = (uint16_t)port,
+                                                        .https = tls != NULL});
+    convert_name(name, "%s%s%s", is_canary ? "canary-" : "", host, prefix);
     const struct manifest ingress = {
         .kind = "Ingress",
         .name = name,

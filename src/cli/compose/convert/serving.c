@@ -1,5 +1,7 @@
 /* Converts the settings for model servers: sources, tokens and autoscaling (docs/adr/0279). */
 #include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "model/object/canary.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
@@ -74,9 +76,45 @@ static void require_token(struct service *service, const char *token,
     put(ingress->annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(name));
 }
 
+static bool has_primary_route(const struct conversion *conversion, const json_t *canary)
+{
+    const char *prefix = has_key(canary, "path") ? field_text(canary, "path") : "/";
+    JSON_OBJECT_FOREACH (name, other, conversion->services)
+        JSON_ARRAY_FOREACH (route, field_at(other, "x-shoal.ingress"))
+            if (!has_key(route, "canary") && text_is(route, "host", field_text(canary, "host")) &&
+                string_equal(has_key(route, "path") ? field_text(route, "path") : "/", prefix))
+                return true;
+    return false;
+}
+
+/* The value is a percentage, or steps such as "5%:10m, 100%". The Ingress's validation checks it.
+ */
+static void make_canary(struct service *service, const json_t *route, json_t *annotations,
+                        const struct model_path *path)
+{
+    const json_t *value = json_object_get(route, "canary");
+    buf_auto_t text = BUF_INIT;
+    if (json_is_integer(value))
+        buf_printf(&text, "%lld", (long long)json_integer_value(value));
+    for (const char *c = json_text(value); *c != '\0'; c++)
+        buf_append(&text, c, *c != '%');
+    if (text.size_bytes == 0)
+        source_error(service->source, path, "must be a percentage, such as 10%%");
+    else if (!has_primary_route(service->conversion, route) || has_key(route, "token"))
+        source_error(service->source, path,
+                     "another service must have the same host and path; its token applies to both");
+    put(annotations, NGINX "canary", json_string("true"));
+    put(annotations,
+        strchr(buf_text(&text), ':') != NULL ? MODEL_ANNOTATION_CANARY_STEPS
+                                             : NGINX "canary-weight",
+        json_string(buf_text(&text)));
+}
+
 void serving_annotate_route(struct service *service, const json_t *route,
                             const struct manifest *ingress, const struct model_path *path)
 {
+    if (has_key(route, "canary"))
+        make_canary(service, route, ingress->annotations, MODEL_PATH_KEY(path, "canary"));
     if (has_key(route, "token"))
         require_token(service, field_text(route, "token"), ingress, MODEL_PATH_KEY(path, "token"));
     /* Requests wait for a pod for as long as the proxy allows. */

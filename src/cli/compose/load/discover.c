@@ -73,8 +73,9 @@ static void search_files(struct compose_source *source, const char *directory, j
 {
     while (!add_first(source, directory, usual_files, files)) {
         if (string_equal(directory, "/")) {
-            source_error(source, MODEL_PATH_ROOT,
-                         "no compose.yaml or docker-compose.yml found; specify a file with -f");
+            if (!source->is_optional)
+                source_error(source, MODEL_PATH_ROOT,
+                             "no compose.yaml or docker-compose.yml found; specify a file with -f");
             return;
         }
         directory = json_text(source_keep(source, path_parent(directory)));
@@ -191,7 +192,7 @@ static void load(struct compose_project *project, const struct compose_options *
     const char *start = scope->directory;
     read_variables(scope, options->env_files);
     const json_t *files = source_keep(source, find_files(scope, options));
-    if (source->errors_count > 0)
+    if (source->errors_count > 0 || json_array_size(files) == 0)
         return;
     project->directory = scope->directory = find_directory(source, options, text_at(files, 0));
     if (options->env_files.count == 0 && !string_equal(start, scope->directory))

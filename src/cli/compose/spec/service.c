@@ -211,6 +211,7 @@ static const struct spec_field mount[] = {
 };
 
 static const struct spec_field ingress[] = {
+    {IS("canary", SCALAR, ZERO), HONORED(NULL, "the [share of another service's requests](../how-to/canary.md) that this one gets, such as `10%`")},
     {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
     {IS("path", TEXT, 0), HONORED(NULL, "a path prefix; the default is `/`")},

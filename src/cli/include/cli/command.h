@@ -65,6 +65,8 @@ struct cli_command {
     bool remote;           /* Connects to an agent, so also accepts --server and --kubeconfig. */
     /* Changes the node that it talks to, so that node is never chosen implicitly. */
     bool acts_on_one_node;
+    /* If not NULL, runs first, and may rewrite the command line (project/context.h). */
+    int (*resolve)(struct cli *cli, struct cli_arguments *arguments, struct error *error);
     int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* Returns an exit code. */
 };
 

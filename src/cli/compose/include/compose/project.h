@@ -121,13 +121,21 @@ struct compose_project {
 
 /* Returns a new project, or NULL after printing the errors and notes. */
 struct compose_project *compose_project_load(const struct compose_options *options);
+/* Like compose_project_load(), but succeeds with NULL if there is no Compose file to be found. */
+int compose_project_find(const struct compose_options *options,
+                         struct compose_project **ret_project);
 void compose_project_free(struct compose_project *project); /* Accepts NULL. */
-/* Prints the model as JSON, with "$" escaped so that it is a valid Compose file. */
+/* Returns a new copy of the model, with "$" escaped so that it is a valid Compose file. */
+json_t *compose_project_public_model(const struct compose_project *project);
+/* Prints that as JSON. */
 void compose_project_print_model(const struct compose_project *project, FILE *out);
 
 /* Returns true if a service of any profile would have a workload of this name. */
 bool compose_project_has_workload(const struct compose_project *project, const char *name);
 
+/* Returns the name of the workload of a service of any profile as a new string, or NULL. `name` is
+ * the service's, or its `container_name`. */
+json_t *compose_project_workload_name(const struct compose_project *project, const char *name);
 /* Returns the profiles of a service if none of them is active, or else NULL. */
 const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name);
 /* Splits a command as the file's would be. Returns a new list, or NULL after printing an error,

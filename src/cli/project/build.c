@@ -1,0 +1,48 @@
+/* shoal build: builds the images of a project without deploying them. */
+#include "src/cli/objects/convert.h"
+#include "src/cli/project/home.h"
+#include "src/cli/project/up.h"
+
+static const struct cli_option options[] = {
+    CONVERT_PROJECT_OPTIONS,
+    CLI_OPTION_NAMESPACE,
+    {.name = "no-cache", .help = "Run every step again"},
+    {.name = "quiet-build", .letter = 'q', .help = "Do not print the progress of builds"},
+    {.name = "no-deps", .help = "Leave out the dependencies of the named services (default: true)"},
+    {.name = NULL},
+};
+
+static int imply_no_dependencies(struct cli *cli, struct cli_arguments *arguments,
+                                 struct error *error)
+{
+    arguments_imply(arguments, "no-deps", NULL);
+    return 0;
+}
+
+static int run_project_build(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct up up = {.arguments = arguments};
+    int code = project_init(&up.project, cli, arguments);
+    up.project.compose = convert_load_project(cli, arguments);
+    if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
+        code = CLI_FAILURE;
+    else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
+             home_connect(&up.project, arguments, &error) < 0 || up_build_selected(&up, &error) < 0)
+        code = cli_fail(cli, &error);
+    up_fini(&up);
+    return code;
+}
+
+const struct cli_command command_build = {
+    .name = "build",
+    .synopsis = "[SERVICE...]",
+    .summary = "Build the images of a Compose project",
+    .description = "The services keep their images until the next `shoal up`. With a tag, as in\n"
+                   "`docker build -t NAME .`, this command stands for `shoal image build`.",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .resolve = imply_no_dependencies,
+    .run = run_project_build,
+};

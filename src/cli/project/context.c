@@ -1,0 +1,376 @@
+#include "src/cli/project/context.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json/list.h"
+#include "base/json_foreach.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/compose_settings.h"
+#include "model/pod/status.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/output/output.h"
+#include "src/cli/pods/pod_select.h"
+#include "src/cli/project/home.h"
+
+#define project_auto_t __attribute__((cleanup(free_compose))) struct project
+
+static void free_compose(const struct project *project)
+{
+    compose_project_free(project->compose);
+}
+
+/* ---- The project */
+
+/* A broken Compose file must not keep the user from reaching pods by their own names. */
+static void load_if_possible(struct project *project, struct compose_options *loading)
+{
+    char *messages = NULL;
+    size_t size_bytes = 0;
+    loading->err = open_memstream(&messages, &size_bytes);
+    if (loading->err == NULL)
+        return;
+    if (compose_project_find(loading, &project->compose) < 0)
+        output_warning(
+            project->cli,
+            "the Compose file is ignored, because it has errors; `shoal config` shows them");
+    (void)fclose(loading->err);
+    free(messages);
+}
+
+static int load_context(struct project *project, const struct cli_arguments *arguments)
+{
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(project->cli, arguments, &storage);
+    if (project->cli->compose == NULL && loading.files.count == 0) {
+        load_if_possible(project, &loading);
+        return 0;
+    }
+    project->compose = compose_project_load(&loading);
+    return project->compose != NULL ? 0 : -1;
+}
+
+int context_open(struct project *project, const struct cli_arguments *arguments,
+                 struct error *error)
+{
+    if (load_context(project, arguments) < 0)
+        return -1;
+    return project->compose != NULL ? home_connect(project, arguments, error)
+                                    : cli_connect(project->cli, arguments, &project->client, error);
+}
+
+/* Makes the project's namespace the default of the command. */
+static int enter_project(struct project *project, struct cli_arguments *arguments,
+                         struct error *error)
+{
+    if (home_connect(project, arguments, error) < 0)
+        return -1;
+    arguments->context_namespace = project->namespace_name;
+    return 0;
+}
+
+/* ---- Names */
+
+/* Returns the name of a service's workload, or NULL if the project has no such service. */
+static const char *workload_name_of(const struct project *project, const char *typed)
+{
+    json_auto_t *name =
+        project->compose != NULL ? compose_project_workload_name(project->compose, typed) : NULL;
+    return name != NULL ? cli_keep(project->cli, "%s", json_text(name)) : NULL;
+}
+
+/* Returns true for a name such as "deployment/web" or "web-1" if the project has a service "web".
+ */
+static bool is_derived_name(const struct project *project, const char *typed)
+{
+    const char *slash = strchr(typed, '/');
+    MEM_AUTO char *name = mem_strdup(slash != NULL ? slash + 1 : typed);
+    for (char *end = name + strlen(name); end != NULL && project->compose != NULL;
+         end = strrchr(name, '-')) {
+        *end = '\0';
+        if (compose_project_has_workload(project->compose, name))
+            return true;
+    }
+    return false;
+}
+
+static int fail_no_service(const struct project *project, const char *typed, struct error *error)
+{
+    return error_set(error, ERROR_NOT_FOUND,
+                     "project %s has no service %.100s; `shoal config --services` lists them",
+                     project->compose->name, typed);
+}
+
+static int fail_no_pod(const struct project *project, const char *typed, struct error *error)
+{
+    return error_set(error, ERROR_NOT_FOUND,
+                     "service %.100s has no pod in namespace %s; `shoal up` starts it", typed,
+                     project->namespace_name);
+}
+
+/* Gets a new reference to the pod or else the workload of this name. */
+static int get_named(const struct project *project, const char *name, json_t **ret_object,
+                     struct error *error)
+{
+    const struct model_kind_info *kind = NULL;
+    if (resource_get(project->client, &model_kind_pod, project->namespace_name, name, ret_object,
+                     error) == 0)
+        return 0;
+    if (error->code == ERROR_NOT_FOUND)
+        *ret_object = pod_select_workload(project->client, project->namespace_name, name, &kind);
+    return *ret_object != NULL ? 0 : -1;
+}
+
+static int select_operand(const struct project *project, const json_t *workloads, const char *typed,
+                          const char *other_namespace, json_t *objects, struct error *error)
+{
+    const char *name = workload_name_of(project, typed);
+    struct project other = *project;
+    json_auto_t *object = NULL;
+    JSON_ARRAY_FOREACH (workload, workloads)
+        if (name != NULL && string_equal(project_name(workload), name))
+            return json_array_append(objects, workload);
+    if (!is_derived_name(project, typed))
+        other.namespace_name = other_namespace;
+    /* A workload with the name of a service that is not deployed may be another project's. */
+    if (project->cli->compose == NULL && get_named(&other, typed, &object, error) == 0 &&
+        (name == NULL || project_label(object, COMPOSE_LABEL_PROJECT)[0] == '\0'))
+        return json_array_append(objects, object);
+    if (name != NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "service %.100s is not in namespace %s; `shoal up` deploys it", typed,
+                         project->namespace_name);
+    return project->cli->compose != NULL ? fail_no_service(project, typed, error) : -1;
+}
+
+int context_select(const struct project *project, const struct cli_arguments *arguments,
+                   json_t **ret_objects, struct error *error)
+{
+    json_auto_t *workloads = NULL;
+    *ret_objects = json_array();
+    if (project->compose != NULL && project_list_workloads(project, &workloads, error) < 0)
+        return -1;
+    for (size_t i = 0; i < cli_operands_count(arguments); i++)
+        if (select_operand(project, workloads, cli_operand(arguments, i),
+                           resource_namespace(arguments), *ret_objects, error) < 0)
+            return -1;
+    if (cli_operands_count(arguments) > 0)
+        return 0;
+    if (project->compose == NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "this directory has no Compose file; name a pod or a workload");
+    JSON_OBJECT_FOREACH (service, model, json_object_get(project->compose->model, "services"))
+        JSON_ARRAY_FOREACH (workload, workloads)
+            if (string_equal(project_name(workload), workload_name_of(project, service)))
+                json_array_append(*ret_objects, workload);
+    return json_array_size(*ret_objects) > 0 ? 0 : home_fail_absent(project, error);
+}
+
+/* ---- Pods */
+
+const json_t *context_choose_pod(const struct project *project, const json_t *pods,
+                                 const char *workload)
+{
+    const json_t *best = NULL;
+    int best_rank = -1;
+    JSON_ARRAY_FOREACH (pod, pods) {
+        struct pod_state state;
+        pod_state_of(pod, project->cli->io.now_wall_ms(), &state);
+        const bool stays = field_at(pod, "metadata.deletionTimestamp") == NULL && !state.done;
+        const int rank = stays ? 1 + string_equal(state.status, "Running") + state.healthy : 0;
+        if (project_is_service_pod(project, pod, workload) && rank > best_rank) {
+            best = pod;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+/* A pod of `shoal run --name` may have the name of a service that does not run. */
+static bool has_pod_named(const json_t *pods, const char *name)
+{
+    JSON_ARRAY_FOREACH (pod, pods)
+        if (string_equal(project_name(pod), name))
+            return true;
+    return false;
+}
+
+/* Handles a name that is not a service's. */
+static int resolve_other(struct project *project, struct cli_arguments *arguments,
+                         const char *typed, struct error *error)
+{
+    if (is_derived_name(project, typed))
+        return enter_project(project, arguments, error);
+    return project->cli->compose != NULL ? fail_no_service(project, typed, error) : 0;
+}
+
+/* Gets the pod of the service `typed`, or NULL if that is another name. */
+static int find_service_pod(struct project *project, struct cli_arguments *arguments,
+                            const char *typed, const char **ret_pod, struct error *error)
+{
+    const char *workload = workload_name_of(project, typed);
+    json_auto_t *pods = NULL;
+    *ret_pod = NULL;
+    if (workload == NULL)
+        return resolve_other(project, arguments, typed, error);
+    if (enter_project(project, arguments, error) < 0 ||
+        project_list_pods(project, &pods, error) < 0)
+        return -1;
+    const json_t *chosen = context_choose_pod(project, pods, workload);
+    if (chosen == NULL)
+        return has_pod_named(pods, typed) ? 0 : fail_no_pod(project, typed, error);
+    *ret_pod = cli_keep(project->cli, "%s", project_name(chosen));
+    return 0;
+}
+
+/* ---- Commands */
+
+static struct project context_of(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return (struct project){.cli = cli, .namespace_name = resource_namespace(arguments)};
+}
+
+/* Returns 1 if the first operand was a service. */
+static int resolve_first(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    json_auto_t *object = NULL;
+    const char *pod = NULL, *typed = cli_operand(arguments, 0);
+    if (load_context(&project, arguments) < 0 ||
+        find_service_pod(&project, arguments, typed, &pod, error) < 0)
+        return -1;
+    if (pod != NULL)
+        arguments->operands[0] = cli_keep(cli, "%s", pod);
+    if (pod != NULL || strchr(typed, '/') != NULL)
+        return pod != NULL;
+    if (cli_connect(cli, arguments, &project.client, error) < 0)
+        return -1;
+    if (get_named(&project, typed, &object, error) < 0 && error->code != ERROR_DENIED)
+        return -1;
+    if (object != NULL)
+        arguments->operands[0] = cli_keep(cli, "%s/%s", project_kind(object)->singular, typed);
+    return 0;
+}
+
+int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    return cli_operands_count(arguments) > 0 && resolve_first(cli, arguments, error) < 0 ? -1 : 0;
+}
+
+int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    const int result = cli_operands_count(arguments) > 1 ? resolve_first(cli, arguments, error) : 0;
+    if (result <= 0)
+        return result;
+    arguments_imply(arguments, "stdin", NULL);
+    if (cli->io.in_terminal && cli->io.out_terminal && !cli_flag(arguments, "no-tty", false))
+        arguments_imply(arguments, "tty", NULL);
+    return 0;
+}
+
+int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    for (size_t i = 0; i < cli_operands_count(arguments); i++) {
+        const char *typed = cli_operand(arguments, i), *pod = NULL;
+        const size_t length = strcspn(typed, ":/");
+        if (typed[length] != ':' || typed[0] == '.')
+            continue;
+        MEM_AUTO char *name = mem_strndup(typed, length);
+        if (load_context(&project, arguments) < 0 ||
+            find_service_pod(&project, arguments, name, &pod, error) < 0)
+            return -1;
+        if (pod != NULL)
+            arguments->operands[i] = cli_keep(cli, "%s%s", pod, typed + length);
+        break;
+    }
+    return 0;
+}
+
+/* Returns a new list with the workloads of the operands, or of all active services. */
+static json_t *name_workloads(const struct project *project, const struct cli_arguments *arguments,
+                              struct error *error)
+{
+    json_auto_t *names = json_array();
+    for (size_t i = 0; i < cli_operands_count(arguments); i++)
+        if (json_array_append_new(names, compose_project_workload_name(
+                                             project->compose, cli_operand(arguments, i))) < 0) {
+            fail_no_service(project, cli_operand(arguments, i), error);
+            return NULL;
+        }
+    JSON_OBJECT_FOREACH (service, model, json_object_get(project->compose->model, "services"))
+        if (cli_operands_count(arguments) == 0)
+            json_array_append_new(names, compose_project_workload_name(project->compose, service));
+    return json_incref(names);
+}
+
+/* Returns 1 if one of the `workloads` has a pod, or 0 if a pod has the name of the only one. */
+static int check_has_pods(const struct project *project, const json_t *workloads,
+                          struct error *error)
+{
+    json_auto_t *pods = NULL;
+    if (project_list_pods(project, &pods, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (name, workloads)
+        if (context_choose_pod(project, pods, json_text(name)) != NULL)
+            return 1;
+    if (json_array_size(workloads) == 1 &&
+        has_pod_named(pods, json_text(json_array_get(workloads, 0))))
+        return 0;
+    return error_set(error, ERROR_NOT_FOUND,
+                     "no selected service of project %s has a pod in namespace %s; `shoal up` "
+                     "starts them, and --since 24h shows the logs of earlier pods",
+                     project->compose->name, project->namespace_name);
+}
+
+int context_resolve_logs(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    const char *only = cli_operands_count(arguments) == 1 ? cli_operand(arguments, 0) : NULL;
+    const bool has_range =
+        cli_value(arguments, "since") != NULL || cli_value(arguments, "since-time") != NULL;
+    buf_auto_t list = BUF_INIT;
+    if (cli_value(arguments, "selector") != NULL)
+        return 0;
+    if (load_context(&project, arguments) < 0)
+        return -1;
+    if (project.compose == NULL || (only != NULL && workload_name_of(&project, only) == NULL))
+        return only != NULL ? resolve_other(&project, arguments, only, error) : 0;
+    json_auto_t *workloads = name_workloads(&project, arguments, error);
+    if (workloads == NULL || enter_project(&project, arguments, error) < 0)
+        return -1;
+    const int result = has_range ? 1 : check_has_pods(&project, workloads, error);
+    if (result <= 0)
+        return result;
+    json_list_join(workloads, NULL, ",", &list);
+    arguments_imply(arguments, "selector",
+                    cli_keep(cli, COMPOSE_LABEL_PROJECT "=%s,app in (%s),!%s",
+                             project.compose->label, buf_text(&list), MODEL_LABEL_COMPOSE_ONE_OFF));
+    arguments_imply(arguments, "tail", "all");
+    arguments->operands_count = 0;
+    return 0;
+}
+
+int context_resolve_run(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    struct convert_storage storage;
+    const struct compose_strings files = convert_options(cli, arguments, &storage).files;
+    if (cli_operands_count(arguments) == 0 || cli_value(arguments, "image") != NULL ||
+        strpbrk(cli_operand(arguments, 0), ":/") != NULL)
+        return 0;
+    if (cli->compose != NULL)
+        arguments_imply(arguments, "service", NULL);
+    for (size_t i = 0; i < files.count; i++)
+        if (string_equal(files.items[i], "-")) /* The command itself must read stdin. */
+            return 0;
+    if (load_context(&project, arguments) < 0)
+        return -1;
+    if (workload_name_of(&project, cli_operand(arguments, 0)) == NULL ||
+        !cli_flag(arguments, "service", true))
+        return 0;
+    arguments_imply(arguments, "service", NULL);
+    return enter_project(&project, arguments, error);
+}

@@ -1,0 +1,37 @@
+/* The directory is the context (docs/adr/0316): this finds its project, and translates the names of
+ * services, so that the commands for pods need not know about projects.
+ *
+ * Each function returns 0, or -1 and sets `error`. They leave `error` empty if the Compose file has
+ * errors, which are printed. */
+#ifndef SHOAL_CLI_PROJECT_CONTEXT_H
+#define SHOAL_CLI_PROJECT_CONTEXT_H
+
+#include "src/cli/project/project.h"
+
+/* Loads the directory's project, and connects. Without `shoal compose` or --filename, there need
+ * not be a project, and `project->compose` is then NULL. Free it even after a failure. */
+int context_open(struct project *project, const struct cli_arguments *arguments,
+                 struct error *error);
+/* Gets a new array of the workloads of the services that the operands name, or of all active ones.
+ * Outside a project, an operand names a pod or a workload. Fails unless each one exists. */
+int context_select(const struct project *project, const struct cli_arguments *arguments,
+                   json_t **ret_objects, struct error *error);
+/* Returns the pod of a service that is best to connect to, or NULL. */
+const json_t *context_choose_pod(const struct project *project, const json_t *pods,
+                                 const char *workload);
+
+/* ---- The `resolve` functions of commands. Each also sets the project's namespace if it applies.
+ */
+
+/* Replaces the name of a service or workload in the first operand with a pod. */
+int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Does the same, and gives a service the defaults of `docker compose exec`. */
+int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Replaces SERVICE:PATH with POD:PATH. */
+int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Replaces any number of services with --selector. */
+int context_resolve_logs(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Adds --service if the first operand is one. */
+int context_resolve_run(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+
+#endif

@@ -1,0 +1,120 @@
+#include "src/cli/project/stopping.h"
+
+#include <stdlib.h>
+
+#include "base/json_foreach.h"
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
+#include "src/cli/client/patch.h"
+#include "src/cli/project/up.h"
+
+/* An annotation with the replica count, and for a DaemonSet also a label that no node has. */
+#define STOPPED_KEY "compose.shoal.dev/stopped"
+
+bool stopping_is_stopped(const json_t *object)
+{
+    /* `shoal scale` starts a workload too, and leaves the annotation. */
+    return project_annotation(object, STOPPED_KEY)[0] != '\0' &&
+           field_number(object, "spec.replicas", 0) == 0;
+}
+
+bool stopping_is_idle(const json_t *object)
+{
+    const char *phase = field_text(object, "status.phase");
+    return stopping_is_stopped(object) || string_equal(phase, "Succeeded") ||
+           string_equal(phase, "Failed") ||
+           string_equal(field_condition(object, "Complete"), "True") ||
+           string_equal(field_condition(object, "Failed"), "True");
+}
+
+struct project stopping_scope(const struct project *project, const json_t *object)
+{
+    struct project scope = *project;
+    if (field_at(object, "metadata.namespace") != NULL)
+        scope.namespace_name = field_text(object, "metadata.namespace");
+    return scope;
+}
+
+/* Returns a new patch for the spec. `replicas` applies if the workload is to run. */
+static json_t *switch_spec(const struct model_kind_info *kind, bool stops, json_int_t replicas)
+{
+    if (kind->scalable)
+        return json_pack("{s:I}", "replicas", stops ? 0 : replicas);
+    if (kind->runs_per_node)
+        return json_pack("{s:{s:{s:{s:s?}}}}", "template", "spec", "nodeSelector", STOPPED_KEY,
+                         stops ? "1" : NULL);
+    return json_pack("{s:b}", "suspend", stops);
+}
+
+static int switch_object(const struct project *project, const json_t *object, bool stops,
+                         struct error *error)
+{
+    const struct project scope = stopping_scope(project, object);
+    const json_int_t replicas = stops ? field_number(object, "spec.replicas", 1)
+                                      : strtoll(project_annotation(object, STOPPED_KEY), NULL, 10);
+    /* A pod cannot be suspended. A deadline terminates it, and keeps its logs. */
+    json_auto_t *patch =
+        project_kind(object)->standalone
+            ? json_pack("{s:{s:i}}", "spec", "activeDeadlineSeconds", 1)
+            : json_pack("{s:{s:{s:o?}}, s:o}", "metadata", "annotations", STOPPED_KEY,
+                        stops ? json_sprintf("%lld", (long long)replicas) : NULL, "spec",
+                        switch_spec(project_kind(object), stops, replicas));
+    return project_write(&scope, "PATCH", object, PATCH_MERGE, patch, error);
+}
+
+int stopping_undo(const struct project *project, const json_t *object, struct error *error)
+{
+    return switch_object(project, object, false, error);
+}
+
+int stopping_restart(const struct project *project, const json_t *object, struct error *error)
+{
+    const struct project scope = stopping_scope(project, object);
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:{s:{s:o}}}}}", "spec", "template", "metadata", "annotations",
+                  UP_ANNOTATION_RESTARTED,
+                  json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
+    return project_write(&scope, "PATCH", object, PATCH_MERGE, patch, error);
+}
+
+/* A suspended CronJob lets its current run finish. */
+static bool has_active_pod(const json_t *object, const json_t *pods)
+{
+    const char *uid = field_text(object, "metadata.uid");
+    JSON_ARRAY_FOREACH (pod, pods)
+        if (!stopping_is_idle(pod) &&
+            (model_pod_belongs_to(pod, uid) || string_equal(field_text(pod, "metadata.uid"), uid)))
+            return true;
+    return false;
+}
+
+static int await_exit_of(const struct project *project, const json_t *object, uint64_t until_ms,
+                         struct error *error)
+{
+    const struct project scope = stopping_scope(project, object);
+    for (;; client_sleep(project->client, PROJECT_POLL_MS)) {
+        json_auto_t *pods = NULL;
+        if (project_list_pods(&scope, &pods, error) < 0)
+            return -1;
+        if (!has_active_pod(object, pods))
+            return 0;
+        if (client_now_ms(project->client) >= until_ms)
+            return error_set(error, ERROR_TIMEOUT, "%s still runs after %s; see `shoal status`",
+                             project_name(object), project->timeout);
+    }
+}
+
+int stopping_stop(const struct project *project, const json_t *objects, struct error *error)
+{
+    const uint64_t until_ms = client_now_ms(project->client) + project->timeout_ms;
+    JSON_ARRAY_FOREACH (object, objects)
+        if (!stopping_is_idle(object) && switch_object(project, object, true, error) < 0)
+            return -1;
+    JSON_ARRAY_FOREACH (object, objects) {
+        if (await_exit_of(project, object, until_ms, error) < 0)
+            return -1;
+        project_print(project, object, "stopped");
+    }
+    return 0;
+}
