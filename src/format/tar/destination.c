@@ -75,6 +75,37 @@ int place_file(const struct place *place, const char *path)
     return fd;
 }
 
+static int open_stage_parent(const struct place *place, const char *path, const char **ret_name,
+                             char ret_staged[static NAME_MAX])
+{
+    snprintf(ret_staged, NAME_MAX, ".shoal-partial-%ld", (long)getpid());
+    return open_parent(place, path, ret_name);
+}
+
+int place_stage(const struct place *place, const char *path)
+{
+    char staged[NAME_MAX];
+    const char *name = NULL;
+    fd_auto_t dir_fd = open_stage_parent(place, path, &name, staged);
+    if (dir_fd < 0)
+        return -1;
+    (void)unlinkat(dir_fd, staged, 0);
+    return openat(dir_fd, staged, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+}
+
+int place_unstage(const struct place *place, const char *path, bool is_complete)
+{
+    char staged[NAME_MAX];
+    const char *name = NULL;
+    fd_auto_t dir_fd = open_stage_parent(place, path, &name, staged);
+    if (dir_fd >= 0 && is_complete && renameat(dir_fd, staged, dir_fd, name) == 0)
+        return 0;
+    const int errnum = errno;
+    (void)unlinkat(dir_fd, staged, 0);
+    errno = errnum;
+    return -1;
+}
+
 int place_link(const struct place *place, const char *path, const char *to)
 {
     const char *name = NULL;

@@ -24,6 +24,10 @@ void place_close(struct place *place);
 int place_directory(struct place *place, const char *path);
 /* Creates or truncates a file and opens it for writing. */
 int place_file(const struct place *place, const char *path);
+/* Like place_file(), but creates a file with a temporary name next to `path`. */
+int place_stage(const struct place *place, const char *path);
+/* Renames that file to `path` if it is complete, and otherwise deletes it. */
+int place_unstage(const struct place *place, const char *path, bool is_complete);
 int place_link(const struct place *place, const char *path, const char *to);
 
 struct place_metadata {

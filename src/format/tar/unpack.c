@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "src/format/tar/destination.h"
+#include "tar/members.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
 
@@ -133,7 +134,8 @@ static int unpack_directory(struct unpacker *unpacker, const char *path)
 static int unpack_file(struct unpacker *unpacker, const char *path)
 {
     const struct place_metadata metadata = metadata_of(unpacker);
-    int fd = place_file(&unpacker->place, path);
+    const bool is_atomic = unpacker->target->is_atomic;
+    int fd = is_atomic ? place_stage(&unpacker->place, path) : place_file(&unpacker->place, path);
     if (fd < 0 && handle_failure(unpacker) < 0)
         return -1;
     int result = copy(unpacker, fd);
@@ -142,34 +144,15 @@ static int unpack_file(struct unpacker *unpacker, const char *path)
     place_finish_file(fd, &metadata);
     if (close(fd) < 0 && result == 0)
         result = error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
+    if (is_atomic && place_unstage(&unpacker->place, path, result == 0) < 0 && result == 0)
+        result = handle_failure(unpacker);
     return result;
-}
-
-/* Returns true if a link at `path` cannot lead out of the tree, even through other links. Its
- * target may have ".." only at the start, and must not go above the root. */
-static bool stays_inside(const char *path, const char *to)
-{
-    size_t depth = 0;
-    for (const char *c = path; *c != '\0'; c++)
-        depth += *c == '/';
-    if (to[0] == '/')
-        return false;
-    while (string_has_prefix(to, "..") && (to[2] == '/' || to[2] == '\0')) {
-        if (depth-- == 0)
-            return false;
-        to += 2;
-        to += strspn(to, "/");
-    }
-    for (const char *dots = to; (dots = strstr(dots, "..")) != NULL; dots += 2)
-        if ((dots == to || dots[-1] == '/') && (dots[2] == '/' || dots[2] == '\0'))
-            return false;
-    return true;
 }
 
 static int unpack_link(struct unpacker *unpacker, const char *path)
 {
     const char *to = unpacker->entry.link;
-    if (!unpacker->target->all_links && (path[0] == '\0' || !stays_inside(path, to))) {
+    if (!unpacker->target->all_links && (path[0] == '\0' || !tar_link_stays_inside(path, to))) {
         note(unpacker, "the link points outside the copied tree");
         return 0;
     }
@@ -212,6 +195,11 @@ static int unpack_entry(struct unpacker *unpacker)
         path = below_root(unpacker);
     if (path == NULL) {
         skip_with_error(unpacker, "outside the copied tree");
+        return copy(unpacker, -1);
+    }
+    if (unpacker->target->skips_git && tar_path_has_git(path)) {
+        if (unpacker->entry.type != TAR_DIRECTORY)
+            note(unpacker, "it belongs to Git");
         return copy(unpacker, -1);
     }
     leave_directories(unpacker, is_first ? NULL : path);
@@ -289,5 +277,29 @@ int tarball_unpack(int in_fd, const struct tarball_target *target,
                                unpacker->missed_count);
     }
     place_close(&unpacker->place);
+    return result;
+}
+
+int tar_members_read(int in_fd, const struct tar_visitor *visitor, struct error *error)
+{
+    MEM_AUTO struct unpacker *unpacker = MEM_NEW(struct unpacker);
+    const struct tar_entry *entry = &unpacker->entry;
+    unpacker->in_fd = in_fd;
+    unpacker->error = error;
+    int result = 0;
+    while ((result = next_entry(unpacker)) > 0) {
+        const struct tar_member member = {.type = (enum tar_type)entry->type,
+                                          .path = entry->path,
+                                          .link = entry->link,
+                                          .mode = entry->mode,
+                                          .mtime_s = entry->mtime_s,
+                                          .size_bytes = entry->size_bytes};
+        int fd = -1;
+        if (visitor->begin(visitor->user, &member, &fd, error) < 0 || copy(unpacker, fd) < 0 ||
+            visitor->end(visitor->user, &member, error) < 0)
+            return -1;
+    }
+    if (result == 0)
+        read_rest(unpacker, unpacker->bytes);
     return result;
 }

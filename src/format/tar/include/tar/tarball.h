@@ -45,6 +45,9 @@ struct tarball_target {
     /* Allow links that point outside the tree. Safe in a container, whose root confines them. */
     bool all_links;
     bool all_mode_bits; /* Keep the setuid, setgid and sticky bits. */
+    /* Replace each file only once it is complete. This fails for a file that is a mount point. */
+    bool is_atomic;
+    bool skips_git; /* Leave out everything in and below a ".git". */
 };
 
 /* Unpacks a stream written by tarball_pack(). Touches nothing outside the target, whatever names
