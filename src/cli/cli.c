@@ -282,13 +282,22 @@ static int run_expanded(struct cli *cli, struct cli_arguments *before)
     return run_words(cli, before);
 }
 
+static bool is_project_option(const char *name)
+{
+    static const struct cli_option selecting[] = {CONVERT_PROJECT_OPTIONS};
+    for (size_t i = 0; i < ARRAY_LENGTH(selecting); i++)
+        if (string_equal(selecting[i].name, name))
+            return true;
+    return false;
+}
+
 /* The options that select the project stay apart, because -f and -p mean other things to `logs`. */
 static int run_in_project(struct cli *cli, const struct cli_arguments *arguments)
 {
-    static const char *const commands[] = {
-        "attach", "build",        "config", "convert", "cp", "down",     "exec",
-        "logs",   "port-forward", "ps",     "restart", "rm", "rollback", "run",
-        "start",  "stop",         "up",     "version", NULL};
+    static const char *const commands[] = {"attach",  "build", "config",   "convert",      "cp",
+                                           "down",    "exec",  "logs",     "port-forward", "ps",
+                                           "restart", "rm",    "rollback", "run",          "start",
+                                           "stop",    "up",    "version",  "watch",        NULL};
     if (arguments->operands_count == 0)
         return cli_usage_error(cli, arguments, "specify a command, such as up, ps or logs");
     if (!string_in_list(arguments->operands[0], commands))
@@ -296,7 +305,7 @@ static int run_in_project(struct cli *cli, const struct cli_arguments *arguments
     struct cli_arguments before = *arguments;
     before.given_count = 0;
     for (size_t i = 0; i < arguments->given_count; i++)
-        if (!convert_is_project_option(arguments->given[i].option->name))
+        if (!is_project_option(arguments->given[i].option->name))
             before.given[before.given_count++] = arguments->given[i];
     cli->compose = arguments;
     return run_expanded(cli, &before);
@@ -310,9 +319,10 @@ const struct cli_command command_compose = {
     .synopsis = "COMMAND [ARGUMENT...]",
     .summary = "Run a command with the syntax of Docker Compose",
     .description =
-        "COMMAND is up, ps, logs, exec, run, cp, attach, port-forward, restart, stop, start, rm,\n"
-        "rollback, down, build, config or convert. Each also works without `compose`. With it,\n"
-        "these options come before COMMAND, and names always refer to services.",
+        "COMMAND is up, watch, ps, logs, exec, run, cp, attach, port-forward, restart, stop,\n"
+        "start, rm, rollback, down, build, config or convert. Each also works without `compose`.\n"
+        "With it, these options come before COMMAND, names always refer to services, and `up`\n"
+        "prints the logs until Ctrl-C stops the services, unless you add --detach or --wait.",
     .examples = "shoal compose up -d\n"
                 "shoal compose -f other.yaml logs -f web",
     .options = compose_options,

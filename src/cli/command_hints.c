@@ -16,7 +16,7 @@ static const struct {
     {"nodes", NULL, "get nodes"},     {"pipeline", "list", "get pipelines,pipelineruns"},
     {"pods", NULL, "get pods"},       {"pull", NULL, "image pull"},
     {"rmi", NULL, "image rm"},        {"stats", NULL, "top pods"},
-    {"volume", "ls", "volume list"},
+    {"volume", "ls", "volume list"},  {"watch", NULL, "up --watch"},
 };
 
 static const struct {

@@ -170,6 +170,10 @@ void exec_begin(struct exec_session *session)
     for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
         if (string_equal(request->queries[i].name, words))
             argv[options.argv_count++] = request->queries[i].value;
+    if (session->kind == API_EXEC_COPY_IN) {
+        argv[1] = request_query(request, "copy");
+        options.argv_count = string_equal(argv[1], "update") ? 2 : 1;
+    }
     bool begun = operations_of(session)->open(host->context, session->pod_uid, &options, &callbacks,
                                               &session->exec, &error) == 0;
     if (!begun)
@@ -227,16 +231,18 @@ static void serve(struct api_request *request, const struct wire_assignment *ass
         exec_websocket(session);
 }
 
-/* Also serves `shoal cp` ("copy=out&path=/etc/hosts"), which needs the same permission as exec. */
+/* Also serves `shoal cp` ("copy=out&path=/etc/hosts") and `shoal up --watch` ("copy=update"), which
+ * need the same permission as exec. */
 static void serve_exec(struct api_request *request, const struct wire_assignment *assignment)
 {
     const char *copy = request_query(request, "copy");
     if (copy == NULL)
         serve(request, assignment, API_EXEC_RUN);
-    else if (string_equal(copy, "out") || string_equal(copy, "in"))
+    else if (string_equal(copy, "out") || string_equal(copy, "in") || string_equal(copy, "update"))
         serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
-        respond_failure(request, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
+        respond_failure(request, 400, "BadRequest", NULL,
+                        "copy must be \"in\", \"out\" or \"update\"");
 }
 
 void exec_handle(struct api_request *request, const struct resource_path *path)

@@ -49,15 +49,6 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* Replaces the client, because a session takes over its connection. */
-static int reconnect(struct own_pod *pod, const struct cli_arguments *arguments,
-                     struct error *error)
-{
-    client_free(pod->cli->client);
-    pod->cli->client = NULL;
-    return cli_connect(pod->cli, arguments, &pod->client, error);
-}
-
 static int build_in(struct own_pod *pod, const struct build_context *context,
                     const struct build_request *request, struct buf *ret_reference,
                     struct error *error)
@@ -83,7 +74,6 @@ int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
                     struct error *error)
 {
     struct build_context context;
-    struct error ignored = ERROR_INIT;
     struct own_pod pod = {.cli = cli,
                           .namespace_name = request->namespace_name != NULL
                                                 ? request->namespace_name
@@ -92,7 +82,7 @@ int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
                  cli_connect(cli, arguments, &pod.client, error) == 0 &&
                  build_pod_start(&pod, request, error) == 0 &&
                  build_in(&pod, &context, request, ret_reference, error) == 0;
-    if (pod.name.size_bytes > 0 && reconnect(&pod, arguments, &ignored) == 0)
+    if (pod.name.size_bytes > 0)
         build_pod_remove(&pod);
     buf_fini(&pod.name);
     build_context_fini(&context);

@@ -14,15 +14,6 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-bool convert_is_project_option(const char *name)
-{
-    static const struct cli_option selecting[] = {CONVERT_PROJECT_OPTIONS};
-    for (size_t i = 0; i < ARRAY_LENGTH(selecting); i++)
-        if (string_equal(selecting[i].name, name))
-            return true;
-    return false;
-}
-
 static struct compose_strings values_of(const struct cli *cli,
                                         const struct cli_arguments *arguments, const char *name,
                                         const char *storage[static ARGUMENTS_GIVEN_MAX])

@@ -27,7 +27,6 @@ struct convert_storage {
         *profiles[ARGUMENTS_GIVEN_MAX];
 };
 
-bool convert_is_project_option(const char *name);
 /* Returns the values of those options, including the ones of `shoal compose`. The result points
  * into `storage`. */
 struct compose_options convert_options(struct cli *cli, const struct cli_arguments *arguments,

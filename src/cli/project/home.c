@@ -29,16 +29,15 @@ static json_t *recorded_directories(const struct project *project, const json_t 
 }
 
 /* Returns a new list with the names of the `namespaces` that have a record for this directory. A
- * project that was named on the command line has no directory, and matches every record. */
+ * project that was named on the command line has no directory. */
 static json_t *find_homes(const struct project *project, const json_t *namespaces)
 {
     const char *directory = project->compose->directory;
     json_t *names = json_array();
     JSON_ARRAY_FOREACH (object, namespaces) {
         json_auto_t *directories = recorded_directories(project, object);
-        if (directory == NULL ? json_array_size(directories) > 0
-                              : json_list_has(directories, directory) ||
-                                    json_list_has(directories, ANY_DIRECTORY))
+        if (json_list_has(directories, ANY_DIRECTORY) ||
+            (directory != NULL && json_list_has(directories, directory)))
             json_array_append_new(names, json_string(project_name(object)));
     }
     return names;

@@ -9,6 +9,8 @@
 #include "src/cli/output/output.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
+#include "src/cli/project/stopping.h"
+#include "src/cli/watch/watch.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
@@ -23,7 +25,10 @@ static const struct cli_option options[] = {
     {.name = "keep-failed", .help = "Do not revert the changes after a failure"},
     {.name = "detach",
      .letter = 'd',
-     .help = "Accepted for compatibility: logs are never attached"},
+     .help = "Do not print the logs (default: true, except in `shoal compose up`)"},
+    {.name = "watch",
+     .letter = 'w',
+     .help = "Send local changes, forward ports and print the logs until Ctrl-C"},
     {.name = "dry-run", .help = "Show what would change, without building images"},
     {.name = "verbose", .help = "Show all notes, not only those that change behavior"},
     CLI_OPTION_YES,
@@ -154,28 +159,90 @@ static int deploy(struct up *up, struct error *error)
     return has_failed ? -1 : 0;
 }
 
-static int run_up(struct cli *cli, const struct cli_arguments *arguments)
+/* Returns an exit code. Call up_fini() in any case. */
+static int load_and_deploy(struct up *up, struct cli *cli)
 {
+    const struct cli_arguments *arguments = up->arguments;
     struct error error = ERROR_INIT;
-    struct up up = {.arguments = arguments,
-                    .reverts = !cli_flag(arguments, "keep-failed", false),
-                    .waits = cli_flag(arguments, "wait", true),
-                    .recreates = cli_flag(arguments, "force-recreate", false)};
-    int code = up_init(&up, cli);
+    int code = up_init(up, cli);
     if (code != CLI_OK)
         return code;
-    up.project.compose = convert_load_project(cli, arguments);
-    if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
-        code = CLI_FAILURE;
-    else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
-             home_connect(&up.project, arguments, &error) < 0 || deploy(&up, &error) < 0)
-        code = cli_fail(cli, &error);
+    up->project.compose = convert_load_project(cli, arguments);
+    if (up->project.compose == NULL || compose_project_convert(up->project.compose) < 0)
+        return CLI_FAILURE;
+    if (up_select(up, cli_operands_count(arguments), &error) < 0 ||
+        home_connect(&up->project, arguments, &error) < 0 || deploy(up, &error) < 0)
+        return cli_fail(cli, &error);
+    return CLI_OK;
+}
+
+/* ---- Staying in the foreground */
+
+/* The logs show whether the new version works, and the next change may already be waiting. */
+static void deploy_one(const struct up *first, const char *service)
+{
+    struct cli_arguments arguments = *first->arguments;
+    char *operand = cli_keep(first->project.cli, "%s", service);
+    struct up up = {.arguments = &arguments};
+    arguments.operands = &operand;
+    arguments.operands_count = 1;
+    arguments_imply(&arguments, "no-deps", NULL);
+    (void)load_and_deploy(&up, first->project.cli);
+    up_fini(&up);
+}
+
+static bool has_applied_any(const struct up *up)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage != UP_SKIPPED && up->services[i].stage != UP_WAITING)
+            return true;
+    return false;
+}
+
+/* As in Compose, a signal stops the services. */
+static int attach_to_services(const struct up *up)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *workloads = NULL, *selected = json_array();
+    if (!watch_project(up, &(struct watch_options){.follows_files = false}))
+        return CLI_OK;
+    if (project_list_workloads(&up->project, &workloads, &error) < 0)
+        return cli_fail(up->project.cli, &error);
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage != UP_SKIPPED)
+            json_array_append(selected, project_find(workloads, up->services[i].compose->workload));
+    return stopping_stop(&up->project, selected, &error) < 0 ? cli_fail(up->project.cli, &error)
+                                                             : CLI_OK;
+}
+
+static int run_up(struct cli *cli, const struct cli_arguments *arguments)
+{
+    const bool watches = cli_flag(arguments, "watch", false);
+    const bool is_dry_run = cli_flag(arguments, "dry-run", false);
+    const bool detaches = cli_flag(arguments, "detach",
+                                   cli->compose == NULL || cli_values_count(arguments, "wait") > 0);
+    const struct watch_options watching = {
+        .follows_files = true, .started_wall_ms = cli->io.now_wall_ms(), .deploy = deploy_one};
+    /* A service that fails is what the user is about to fix. */
+    struct up up = {.arguments = arguments,
+                    .reverts = !cli_flag(arguments, "keep-failed", watches),
+                    .waits = cli_flag(arguments, "wait", true),
+                    .recreates = cli_flag(arguments, "force-recreate", false)};
+    if (watches && (is_dry_run || cli_flag(arguments, "detach", false) ||
+                    cli_flag(arguments, "no-build", false)))
+        return cli_usage_error(cli, arguments,
+                               "--watch cannot be combined with --detach, --dry-run or --no-build");
+    int code = load_and_deploy(&up, cli);
     if (up.project.compose != NULL) {
         (void)fflush(cli->io.out);
         if ((code != CLI_OK || up.published_ms == 0) && !cli_flag(arguments, "verbose", false))
             compose_project_drop_notes(up.project.compose, COMPOSE_NOTE_PORTS);
         compose_project_print_notes(up.project.compose, cli_flag(arguments, "verbose", false));
     }
+    if (watches && has_applied_any(&up))
+        (void)watch_project(&up, &watching);
+    else if (code == CLI_OK && !detaches && !is_dry_run)
+        code = attach_to_services(&up);
     up_fini(&up);
     return code;
 }
@@ -192,6 +259,7 @@ const struct cli_command command_up = {
         "is\n"
         "restored. If it succeeds, `shoal rollback` undoes the change.",
     .examples = "shoal up\n"
+                "shoal up --watch        # keep the services in step with your files\n"
                 "shoal up web            # only this service and its dependencies\n"
                 "shoal up -f compose.yaml -f production.yaml -n shop\n"
                 "shoal up --pull always  # update the services whose tags have moved\n"

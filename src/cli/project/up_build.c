@@ -112,8 +112,7 @@ static int build_image(struct up *up, const struct compose_build *build, const c
         .fds = MEM_NEW_ARRAY(int, request.secrets_count + 1)};
     bool has_failed =
         fill_request(build, &inputs, &request, error) < 0 ||
-        cli_build_image(project->cli, up->arguments, &request, ret_reference, error) < 0 ||
-        cli_connect(project->cli, up->arguments, &project->client, error) < 0;
+        cli_build_image(project->cli, up->arguments, &request, ret_reference, error) < 0;
     for (size_t i = 0; i < inputs.fds_count; i++)
         fd_close(inputs.fds[i]);
     mem_free(inputs.fds);

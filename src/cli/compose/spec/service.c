@@ -283,7 +283,7 @@ const struct spec_field spec_service[] = {
     {MAP("depends_on", dependency, NAMES), .expand = expand_dependency,
      HONORED(service_dependencies, "`shoal up` waits for the conditions")},
     {MAP("deploy", spec_deploy, NULLABLE)},
-    {MAP("develop", develop, NULLABLE), HARMLESS("files are not watched; run `shoal up` again")},
+    {MAP("develop", develop, NULLABLE), HONORED(NULL, "see [Watching files](#watching-files)")},
     {IS("device_cgroup_rules", TEXT, SET), WARNED("list the devices under `devices`")},
     {MAP("devices", device, LIST), .expand = expand_device, .identify = identify_target,
      HONORED(devices_convert, "see [Privileges](#privileges)")},

@@ -20,10 +20,13 @@ void child_copy(const struct launch_exec *launch)
     const struct tarball_notes notes = {.warn = print_note};
     const struct tarball_target target = {.path = launch->copy_in, .into = true, .all_links = true};
     (void)close_range(STDERR_FILENO + 1, ~0u, 0);
-    int result = launch->copy_out != NULL
+    /* The arguments are a placeholder, the path, and for an update the word "update". */
+    const bool is_update = launch->copy_in != NULL && launch->container.argv_count > 2;
+    int result = is_update ? child_update_files(&error)
+                 : launch->copy_out != NULL
                      ? tarball_pack(STDOUT_FILENO, launch->copy_out, &notes, &error)
                      : tarball_unpack(STDIN_FILENO, &target, &notes, &error);
     if (result < 0)
         print_note(NULL, error.message);
-    _exit(result < 0 ? 1 : 0);
+    _exit(result < 0 ? 1 : result);
 }

@@ -28,6 +28,7 @@
 #include "os/file.h"
 #include "os/space.h"
 #include "runtime/root.h"
+#include "src/node/runtime/child/sent_mark.h"
 #include "src/node/runtime/policy/passwd.h"
 
 #define COPY_INDEX_NAME       "index"
@@ -282,6 +283,9 @@ static enum copy_origin classify_entry(struct copying *copying, const char *path
     json_auto_t *hash = hash_file(fd, 0);
     if (json_equal(hash, json_object_get(copying->wanted, path)))
         return COPY_CURRENT;
+    char link[FD_PATH_BYTES_MAX];
+    if (sent_mark_is_current(fd_path(fd, link), status))
+        return COPY_OUTDATED;
     /* An unknown empty file may be a former mount point. */
     if (was_copied(copying, path, hash) ||
         (hash != NULL && status->st_size == 0 && json_object_get(copying->files, path) == NULL))
