@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The commands that take their project from the directory. The helpers are those of 61-compose.sh.
-# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# shellcheck disable=SC2016,SC2317 # Commands and functions are passed to others that run them.
 
 case_projects_with_the_same_names_do_not_collide() {
     local project
@@ -130,7 +130,7 @@ YAML
     mkdir "$dir/site"
     echo first >"$dir/site/index.html"
     echo '{name: other, services: {idle: {image: "shoal.example/busybox:1", command: sleep 1000, init: true}}}' >"$dir/other.yaml"
-    page() { machine_exec m6 curl -sS -m 2 "http://${1:-m2}:8192/"; }
+    page() { machine_exec m6 curl -sS -m 2 "http://$1:8192/"; }
     # prints TEXT COMMAND...: runs a command that stays in the foreground.
     prints() {
         compose_in_background "$log" "${@:2}"
@@ -141,14 +141,14 @@ YAML
     compose_editor compose build
     expect_match "build" one-web "$(compose_editor image list -n team)"
     prints '/web. serving' compose up
-    expect_equal "up" first "$(page)"
+    expect_equal "up" first "$(page m2)"
     compose_interrupt
     expect_match "an interrupted up" 'web +Stopped' "$(compose_editor compose ps -a)"
     compose_editor compose up -d
-    expect_equal "up -d" first "$(page)"
+    expect_equal "up -d" first "$(page m2)"
     echo second >"$dir/site/index.html"
     compose_editor compose up -d --build
-    expect_soon_equal 10 "up -d --build" second page
+    expect_soon_equal 10 "up -d --build" second page m2
     prints Watching compose up --watch
     echo third >"$dir/site/index.html"
     expect_soon_equal 10 "up --watch" third page localhost
@@ -163,7 +163,7 @@ YAML
     expect_match "exec" COLOR=blue "$(compose_editor compose exec web env)"
     expect_match "run" COLOR=blue "$(compose_editor compose run web env)"
     compose_editor compose stop
-    ! page || fail "the service responds after stop"
+    ! page m2 || fail "the service responds after stop"
     compose_editor compose down
     expect_equal "down" 'deployment.apps/idle persistentvolumeclaim/data' "$(compose_editor get deployments,pvc -o name | xargs)"
     compose_editor compose down -v
