@@ -64,15 +64,25 @@ static bool has_stamp(const char *line, size_t size_bytes)
            line[STAMP_CHARS - 1] == 'Z' && line[STAMP_CHARS] == ' ';
 }
 
-/* Gets the next complete line. An incomplete one counts if its stream has closed, if it fills the
- * buffer, or if it is a progress bar. Returns false if there is none. */
+/* Returns true if an incomplete line is worth printing: it is a progress bar, or no other log could
+ * interrupt it. Its timestamp must be complete. */
+static bool shows_partial_line(const struct source *source, const char *text, size_t size_bytes)
+{
+    const struct log_merge *merge = source->merge;
+    return memchr(text, '\r', size_bytes - 1) != NULL ||
+           (merge->options.follow && !merge->options.prefix &&
+            (merge->unfinished == source || has_stamp(text, size_bytes)));
+}
+
+/* Gets the next complete line. An incomplete one also counts if its stream has closed, or if it
+ * fills the buffer. Returns false if there is none. */
 static bool next_line(const struct source *source, struct bytes *ret_line)
 {
     const char *text = buf_text(&source->text) + source->at;
     size_t left = source->text.size_bytes - source->at;
     const char *end = left > 0 ? memchr(text, '\n', left) : NULL;
     if (left == 0 || (end == NULL && source->stream != NULL && left < QUEUED_BYTES_MAX &&
-                      memchr(text, '\r', left - 1) == NULL))
+                      !shows_partial_line(source, text, left)))
         return false;
     *ret_line =
         (struct bytes){(const uint8_t *)text, end != NULL ? (size_t)(end - text) + 1 : left};
@@ -97,6 +107,13 @@ static void consume(struct source *source, size_t size_bytes)
     buf_consume(&source->text, source->at);
     source->ready_at -= source->ready_at < source->at ? source->ready_at : source->at;
     source->at = 0;
+}
+
+/* Returns true if the output may be data for a program, to which no newline must be added. */
+static bool is_verbatim(const struct log_merge *merge)
+{
+    return merge->count == 1 && merge->archives_count == 0 && merge->options.follow &&
+           !merge->options.prefix && !merge->cli->io.out_terminal;
 }
 
 static void finish_line(struct log_merge *merge)
@@ -183,7 +200,7 @@ static void write_lines(struct log_merge *merge)
         write_line(source, line);
         consume(source, line.size_bytes);
     }
-    if (merge->unfinished != NULL && merge->unfinished->stream == NULL)
+    if (merge->unfinished != NULL && merge->unfinished->stream == NULL && !is_verbatim(merge))
         finish_line(merge);
     (void)fflush(merge->cli->io.out);
 }
@@ -387,7 +404,8 @@ void log_merge_free(struct log_merge *merge)
     struct source *source = NULL;
     if (merge == NULL)
         return;
-    finish_line(merge);
+    if (!is_verbatim(merge))
+        finish_line(merge);
     while ((source = TAILQ_FIRST(&merge->sources)) != NULL)
         source_free(&merge->sources, source);
     while ((source = TAILQ_FIRST(&merge->queued)) != NULL)

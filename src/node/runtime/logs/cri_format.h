@@ -1,6 +1,6 @@
 /* Formats and parses CRI log records: `<rfc3339nano> stdout|stderr F|P <text>`. F marks the end of
- * an output line. P marks a partial line, which either exceeds LOG_PIECE_BYTES_MAX or ends the
- * output without a newline. */
+ * an output line. P marks a partial line, which exceeds LOG_PIECE_BYTES_MAX, or whose end had not
+ * been written yet. */
 #ifndef SHOAL_RUNTIME_LOGS_CRI_FORMAT_H
 #define SHOAL_RUNTIME_LOGS_CRI_FORMAT_H
 

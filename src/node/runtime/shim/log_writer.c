@@ -15,8 +15,9 @@
 
 /* Fits the log records made from one full pipe. All loggers share the buffer, since there is only
  * one thread. */
-#define BATCH_BYTES ((size_t)256 << 10)
-#define PATH_BYTES  4096
+#define BATCH_BYTES            ((size_t)256 << 10)
+#define PATH_BYTES             4096
+#define STDIO_BUFFER_BYTES_MIN 1024 /* That of musl. */
 
 static struct buf batch = {.limit_bytes = BATCH_BYTES};
 
@@ -120,6 +121,11 @@ static void add_record(void *user, enum log_stream stream, bool full, const char
 void logger_feed(struct logger *logger, enum log_stream stream, const char *data, size_t size_bytes)
 {
     log_splitter_feed(&logger->splitters[stream], data, size_bytes, add_record, logger);
+    /* A short write without a newline is a prompt or a progress bar, for which a reader waits. A
+     * long one is a full buffer, and the rest of its line must not follow one of the other stream.
+     */
+    if (size_bytes < STDIO_BUFFER_BYTES_MIN)
+        log_splitter_flush(&logger->splitters[stream], add_record, logger);
     write_batch(logger);
 }
 

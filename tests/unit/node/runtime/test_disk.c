@@ -317,6 +317,21 @@ static void read_whole(const char *path, struct buf *out)
     }
 }
 
+START_TEST(a_short_write_is_logged_before_its_line_ends)
+{
+    char path[512], block[4096];
+    struct logger logger;
+    TEXT_FORMAT(path, "%s/0.log", dir);
+    memset(block, 'x', sizeof(block));
+    ck_assert_int_eq(logger_open(&logger, path, 32768, 3), 0);
+    logger_feed(&logger, LOG_STDOUT, block, sizeof(block));
+    ck_assert_int_eq(size_of(path), 0);
+    logger_feed(&logger, LOG_STDERR, "\r1%", 3);
+    ck_assert_int_gt(size_of(path), 0);
+    logger_close(&logger);
+}
+END_TEST
+
 START_TEST(rotation_is_exact_to_the_byte)
 {
     char path[512];
@@ -490,6 +505,7 @@ int main(void)
     tcase_add_test(tcase, a_flood_is_throttled);
     tcase_add_test(tcase, one_agent_at_a_time);
     tcase_add_loop_test(tcase, limits_become_cgroup_values, 0, ARRAY_LENGTH(limits));
+    tcase_add_test(tcase, a_short_write_is_logged_before_its_line_ends);
     tcase_add_test(tcase, rotation_is_exact_to_the_byte);
     tcase_add_test(tcase, a_single_file_is_emptied);
     tcase_add_test(tcase, lost_output_is_reported);
