@@ -44,6 +44,7 @@ struct copying {
     const struct file_copy *copy;
     const char *prefix; /* Of the paths in the index: the subPath and "/", or "". */
     json_t *wanted;     /* Maps such paths to hashes. */
+    json_t *empty;      /* The wanted directories without entries, as keys that end with "/". */
     json_t *files;      /* The same for what was copied earlier. */
     json_t *kept;       /* Where that was skipped: the hash of the last real copy, or null. */
     const char *from;   /* The directory with the wanted files. */
@@ -105,6 +106,8 @@ static int list_wanted(struct copying *copying, const char *path, const char *ke
     MEM_AUTO struct dirent **entries = NULL;
     int count = depth < COPY_DEPTH_MAX ? scandir(path, &entries, is_child_entry, alphasort) : -1;
     int result = count < 0 ? -1 : 0;
+    if (count == 0 && depth > 0)
+        json_object_set_new(copying->empty, key, json_true());
     for (int i = 0; i < count; i++) {
         buf_auto_t child = BUF_INIT, child_key = BUF_INIT;
         buf_printf(&child, "%s/%s", path, entries[i]->d_name);
@@ -508,6 +511,10 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
             hand_over(copying, path);
         json_object_set(copying->files, path, hash);
     }
+    JSON_OBJECT_FOREACH (path, unused, copying->empty) {
+        const char *name = NULL;
+        fd_close(open_containing(copying, path, true, &name));
+    }
     return 0;
 }
 
@@ -601,7 +608,7 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
 {
     buf_auto_t prefix = BUF_INIT;
     buf_printf(&prefix, "%s%s", copy->sub_path, copy->sub_path[0] != '\0' ? "/" : "");
-    json_auto_t *wanted = json_object();
+    json_auto_t *wanted = json_object(), *empty = json_object();
     char image_path[FD_PATH_BYTES_MAX];
     struct seed source = copy->seed;
     source.image = copy->image;
@@ -616,6 +623,7 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
     struct copying copying = {.copy = copy,
                               .prefix = buf_text(&prefix),
                               .wanted = wanted,
+                              .empty = empty,
                               .from = copy->image.layers_count > 0 ? fd_path(image_fd, image_path)
                                                                    : copy->files_dir,
                               .volume_fd = volume_fd};
