@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/object/workspace.h"
 #include "model/pod/build_pod.h"
 #include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"
@@ -56,6 +57,7 @@ bool build_pod_is_abandoned(struct agent *agent, const uint8_t uid[static 16])
     pod_id_format(uid, id);
     return pod_object_has_build_image(agent, uid) &&
            runtime_pod_status(agent->runtime, id, &status, &ignored) == 0 && !status.terminating &&
+           !string_equal(status.containers[0].name, MODEL_VOLUME_READER) &&
            build_client_is_overdue(&status, agent_now().wall_ms);
 }
 

@@ -8,6 +8,7 @@
 #include "src/agent/volumes/remote_servers.h"
 #include "src/agent/volumes/replica_tasks.h"
 #include "src/agent/volumes/transfer/transfer_send.h"
+#include "src/agent/volumes/transfer/volume_files.h"
 #include "src/agent/volumes/transfer/volume_send.h"
 #include "src/agent/volumes/transfer/volume_stream.h"
 #include "src/agent/volumes/usage/monitor.h"
@@ -53,6 +54,7 @@ const struct api_host_volumes host_volumes = {
     .open_delta = transfer_send_delta,
     .open_index = transfer_send_index,
     .open_archive = volume_send_archive,
+    .open_files = volume_files_open,
     .read = volume_stream_read,
     .close = volume_stream_close,
     .copied_bytes = replica_tasks_copied_bytes,

@@ -41,6 +41,7 @@ struct volumes {
     bool cleaned;
     uv_timer_t clones_timer;
     LIST_HEAD(, clone) clones;
+    LIST_HEAD(, files_read) files_reads;
 };
 
 #endif

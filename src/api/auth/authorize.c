@@ -87,6 +87,10 @@ static struct access_attrs required_attrs(const struct api_request *request)
     } else if (request->rule == RULE_QUERY_PVC) {
         attrs.resource = "persistentvolumeclaims";
         attrs.name = query_or_empty(request, "name");
+    } else if (request->rule == RULE_QUERY_EXEC) {
+        attrs.verb = "create";
+        attrs.resource = "pods";
+        attrs.subresource = "exec";
     } else if (request->rule == RULE_QUERY_INGRESSES) {
         attrs.verb = "list";
         attrs.group = "networking.k8s.io";

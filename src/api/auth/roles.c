@@ -45,6 +45,7 @@ static const struct {
     [RULE_QUERY_LOGS] = {LEVEL_NONE, false, false, true},
     [RULE_QUERY_HISTORY] = {LEVEL_NONE, false, false, true},
     [RULE_QUERY_PVC] = {LEVEL_NONE, false, false, true},
+    [RULE_QUERY_EXEC] = {LEVEL_NONE, false, false, true},
     [RULE_QUERY_INGRESSES] = {LEVEL_NONE, false, false, true},
     [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
     [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},

@@ -99,6 +99,7 @@ enum access_rule {
     RULE_QUERY_LOGS,
     RULE_QUERY_HISTORY,
     RULE_QUERY_PVC,
+    RULE_QUERY_EXEC, /* For any pod of the namespace. */
     RULE_QUERY_INGRESSES,
     RULE_PUBLIC,
     /* The route does not exist. Bindings still apply, because an access review may ask about any
@@ -111,7 +112,7 @@ enum access_rule {
 static inline bool access_rule_reads_query(enum access_rule rule)
 {
     return rule == RULE_QUERY_LOGS || rule == RULE_QUERY_HISTORY || rule == RULE_QUERY_PVC ||
-           rule == RULE_QUERY_INGRESSES;
+           rule == RULE_QUERY_EXEC || rule == RULE_QUERY_INGRESSES;
 }
 
 /* The authorization attributes of a request, as in Kubernetes. Only `path` may be NULL. */

@@ -41,6 +41,7 @@
 #include "src/api/volumes/adopt.h"
 #include "src/api/volumes/data.h"
 #include "src/api/volumes/disk_usage.h"
+#include "src/api/volumes/files.h"
 #include "src/api/volumes/move.h"
 #include "src/api/volumes/replicas.h"
 #include "src/api/volumes/snapshots.h"
@@ -163,6 +164,8 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/volumes/archive", volumes_archive, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/volumes/failover", volumes_failover_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/volumes/failover", volumes_failover, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/files", volumes_files, NULL, RULE_QUERY_EXEC},
+    {HTTP1_POST, "/shoal/v1/volumes/files", volumes_files, NULL, RULE_QUERY_EXEC},
     {HTTP1_GET, "/shoal/v1/volumes/here", volumes_list, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},

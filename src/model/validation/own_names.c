@@ -21,6 +21,7 @@
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
+#include "model/object/workspace.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
 #include "model/pod/compose_settings.h"
@@ -423,6 +424,9 @@ const struct model_own_name model_own_names[] = {
      TEXT},
     {PREFIX "delete-when-scaled-version", NULL, "The version of the StatefulSet that marked a PVC.",
      TEXT},
+    {MODEL_LABEL_RUN_JOB, NULL, "Marks the Job of `shoal run`.", LABEL},
+    {MODEL_ANNOTATION_RUN_COMMAND, NULL, "The command of a run, quoted for a shell.", TEXT},
+    {MODEL_ANNOTATION_RUN_USER, NULL, "The login name of whoever started a run.", TEXT},
     {PREFIX "compose-bind", NULL, "Marks a PVC that replaces a bind mount.", FLAG},
     {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
     {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},

@@ -2,6 +2,7 @@ volume_inc = include_directories('include')
 volume_lib = static_library('volume', files(
     'captures.c',
     'conversion.c',
+    'files.c',
     'filesystem.c',
     'filesystem_headroom.c',
     'filesystem_image.c',
@@ -22,5 +23,5 @@ volume_lib = static_library('volume', files(
     'update.c',
     'volume.c',
   ),
-  include_directories: volume_inc, dependencies: [base_dep, os_dep, dirtree_dep, jansson_dep], c_args: gnu_source)
+  include_directories: volume_inc, dependencies: [base_dep, os_dep, dirtree_dep, tar_dep, jansson_dep], c_args: gnu_source)
 volume_dep = declare_dependency(link_with: volume_lib, include_directories: volume_inc, dependencies: [base_dep, os_dep, dirtree_dep])

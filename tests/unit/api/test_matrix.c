@@ -174,6 +174,8 @@ static const struct {
     {"POST /shoal/v1/volumes/failover", OWNER},
     {"GET /shoal/v1/volumes/snapshots", CLUSTER}, /* Without a namespace parameter. */
     {"GET /shoal/v1/volumes/snapshots/here", CLUSTER "p"},
+    {"GET /shoal/v1/volumes/files", OWNER}, /* Also without one. */
+    {"POST /shoal/v1/volumes/files", OWNER},
     {"GET /shoal/v1/volumes/here", CLUSTER "p"},
     {"GET /shoal/v1/volumes/move", OWNER},
     {"POST /shoal/v1/volumes/move", OWNER},
@@ -646,6 +648,20 @@ START_TEST(every_resource_admits_exactly_its_roles)
 }
 END_TEST
 
+START_TEST(only_those_who_could_mount_a_volume_read_its_files)
+{
+    static const char *const paths[] = {"/shoal/v1/volumes/files?namespace=shop&name=none",
+                                        "/shoal/v1/volumes/files?namespace=other&name=none"};
+    begin(_i);
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++) {
+        plain_path = paths[i];
+        const int status = status_of("GET", paths[i], "");
+        const bool may = strchr(i == 0 ? EDITORS : "EO", role->letter) != NULL;
+        judge(may ? status == 404 : status == 401 || status == 403, "GET", paths[i], "", status);
+    }
+}
+END_TEST
+
 START_TEST(no_role_includes_a_custom_resource)
 {
     static const char *const methods[] = {"GET", "POST", "PUT", "PATCH", "DELETE"};
@@ -753,6 +769,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, every_route_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, every_resource_admits_exactly_its_roles, 0, CELLS_COUNT);
+    tcase_add_loop_test(tcase, only_those_who_could_mount_a_volume_read_its_files, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, no_role_includes_a_custom_resource, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, only_an_aggregated_role_includes_the_gateway_api, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, no_role_includes_an_aggregated_resource, 0, CELLS_COUNT);

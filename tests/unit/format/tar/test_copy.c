@@ -103,6 +103,21 @@ START_TEST(a_tree_round_trips)
 }
 END_TEST
 
+START_TEST(a_download_leaves_old_files_and_git_alone)
+{
+    const struct tarball_target target = {.path = "to", .is_atomic = true, .skips_git = true};
+    shell("mkdir -p from/.git to && echo x > from/.git/config && seq 99999 > from/a && echo old > "
+          "to/a");
+    int fd = new_stream();
+    ck_assert_int_eq(tarball_pack(fd, "from", &notes, &ERROR_INIT), 0);
+    ck_assert_int_eq(ftruncate(fd, _i == 0 ? 100000 : lseek(fd, 0, SEEK_CUR)), 0);
+    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(tarball_unpack(fd, &target, &notes, &ERROR_INIT), _i == 0 ? -1 : 0);
+    shell(_i == 0 ? "grep -q old to/a" : "cmp from/a to/a");
+    shell("[ $(ls -A to) = a ]");
+}
+END_TEST
+
 START_TEST(output_is_a_valid_tar_archive)
 {
     struct error error = ERROR_INIT;
@@ -296,6 +311,7 @@ int main(void)
     TCase *tcase = tcase_create("copy");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_tree_round_trips);
+    tcase_add_loop_test(tcase, a_download_leaves_old_files_and_git_alone, 0, 2);
     tcase_add_test(tcase, output_is_a_valid_tar_archive);
     tcase_add_test(tcase, destination_names_follow_cp);
     tcase_add_test(tcase, existing_files_are_replaced);

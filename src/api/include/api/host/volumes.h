@@ -27,6 +27,14 @@ struct api_volume_delta {
     uint32_t revision;            /* For API_VOLUME_STOPPED: that of the move's binding. */
 };
 
+/* Selects one of the responses in volume/files.h. */
+struct api_volume_files {
+    const char *pvc, *namespace_name;
+    const char *path;
+    bool is_recursive, is_archive;
+    const json_t *selection; /* May be NULL. */
+};
+
 struct api_volume_assignment; /* See api/adopt.h. */
 
 struct api_host_volumes {
@@ -50,6 +58,10 @@ struct api_host_volumes {
     /* Like `open`, for a tar archive of the files of a volume on this node. */
     int (*open_archive)(void *context, const char *volume, void (*on_more)(void *user), void *user,
                         void **ret_volume, struct error *error);
+    /* Like `open`, for the files of a PVC. Fails with ERROR_LIMIT while too many are being read. */
+    int (*open_files)(void *context, const struct api_volume_files *wanted,
+                      void (*on_more)(void *user), void *user, void **ret_volume,
+                      struct error *error);
     int (*read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *volume);
