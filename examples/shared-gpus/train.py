@@ -10,7 +10,7 @@ import torch.distributed as dist
 parser = argparse.ArgumentParser()
 parser.add_argument('--steps', type=int, default=600)
 parser.add_argument('--pause', type=float, default=1, help='seconds per step, in place of real work')
-parser.add_argument('--results', type=pathlib.Path, default='/results')
+parser.add_argument('--results', type=pathlib.Path, default='.')
 args = parser.parse_args()
 checkpoint = args.results / 'checkpoint.pt'
 
@@ -18,7 +18,7 @@ device = f'cuda:{os.environ["LOCAL_RANK"]}' if torch.cuda.is_available() else 'c
 dist.init_process_group('gloo')
 rank, ranks = dist.get_rank(), dist.get_world_size()
 
-# Each node has its own /results, so rank 0 sends its checkpoint to the others.
+# Each node has its own workspace, so rank 0 sends its checkpoint to the others.
 state = torch.load(checkpoint) if checkpoint.exists() else {'step': torch.tensor(0), 'weights': torch.zeros(8)}
 for tensor in state.values():
     dist.broadcast(tensor, 0)

@@ -67,6 +67,15 @@ static const struct cli_option *find_letter(const struct cli_arguments *argument
     return NULL;
 }
 
+static const char *option_hint(const struct cli_command *command, const char *typed)
+{
+    for (const char *const(*hint)[2] = command->option_hints; hint != NULL && (*hint)[0] != NULL;
+         hint++)
+        if (string_equal((*hint)[0], typed))
+            return (*hint)[1];
+    return NULL;
+}
+
 static int reject_unknown(const struct cli_arguments *arguments, const char *word,
                           struct error *error)
 {
@@ -82,6 +91,9 @@ static int reject_unknown(const struct cli_arguments *arguments, const char *wor
     if (string_equal(typed, "--token-file") && arguments_accepts(arguments, "kubeconfig"))
         return error_set(error, ERROR_INVALID,
                          "unknown option --token-file; to reach another node, use --kubeconfig");
+    const char *hint = arguments->command != NULL ? option_hint(arguments->command, typed) : NULL;
+    if (hint != NULL)
+        return error_set(error, ERROR_INVALID, "unknown option %s; %s", typed, hint);
     model_nearest_init(&nearest, typed + strspn(typed, "-"));
     for (size_t i = 0; i < arguments->options_count; i++)
         model_nearest_offer(&nearest, arguments->options[i]->name);

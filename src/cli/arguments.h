@@ -4,7 +4,7 @@
 
 #include "cli/command.h"
 
-#define ARGUMENTS_OPTIONS_MAX 40  /* Maximum options defined by one command. */
+#define ARGUMENTS_OPTIONS_MAX 48  /* Maximum options defined by one command. */
 #define ARGUMENTS_GIVEN_MAX   256 /* Maximum options on one command line. */
 
 struct argument_given {

@@ -51,7 +51,7 @@ case_a_tenant_builds_an_image_that_only_its_namespace_uses() {
     _build red $'COPY . /files/\nRUN nslookup kubernetes.default.svc.cluster.local' -t shoal.example/busybox:1
     expect_equal "the image in its namespace" hello "$(_tenant red run localhost/shoal.example/busybox:1 cat /files/greeting)"
     expect_fail 1 _tenant red run shoal.example/busybox:1 cat /files/greeting
-    expect_fail 1 machine_exec m2 shoal run shoal.example/busybox:1 cat /files/greeting
+    expect_fail 1 machine_exec m2 shoal run --rm shoal.example/busybox:1 cat /files/greeting
     expect_fail 1 _tenant red image pull "sha256:$(printf '0%.0s' {1..64})"
     expect_match "the list" '^shoal.example/busybox:1 ' "$(_tenant red image list --no-headers)"
     _remove_tenants red
@@ -137,7 +137,7 @@ _attack_another_namespace() {
     _tenant blue image load - <"$SHOAL_CACHE/images/busybox-1.tar"
     _tenant blue run localhost/shoal.example/busybox:1 true
     _tenant blue image rm shoal.example/busybox:1
-    machine_exec m1 shoal run shoal.example/busybox:1 true
+    machine_exec m1 shoal run --rm shoal.example/busybox:1 true
     _tenant red run web cat /value
 }
 
@@ -282,7 +282,7 @@ case_the_images_of_a_namespace_are_guarded_and_restored() {
     registry_start m6
     machine_exec m1 shoal image push -n red shoal.example/busybox:1 "$REGISTRY_HOST/pushed/red:1" \
         --username shoal --password-stdin <<<secret
-    expect_equal "the pushed image in another namespace" mine "$(machine_exec m1 shoal run "$REGISTRY_HOST/pushed/red:1" cat /value)"
+    expect_equal "the pushed image in another namespace" mine "$(machine_exec m1 shoal run --rm "$REGISTRY_HOST/pushed/red:1" cat /value)"
 
     # Removing the object stands for a collection on the other side of a partition.
     object=namespaces.shoal.dev/red:${digest#sha256:}
@@ -304,7 +304,7 @@ YAML
         expect_soon 150 "$name deletes its copy" eval '[[ $(machine_exec "$name" shoal image list) != *namespaces.* ]]'
     done
     machine_exec m2 shoal restore --backup latest -n red
-    expect_equal "the restored tag" mine "$(machine_exec m1 shoal run -n red localhost/shoal.example/busybox:1 cat /value)"
+    expect_equal "the restored tag" mine "$(machine_exec m1 shoal run --rm -n red localhost/shoal.example/busybox:1 cat /value)"
     machine_exec m1 shoal scale -n red deployment/web --replicas 1
     machine_exec m1 shoal rollout status -n red deployment/web
 }

@@ -34,9 +34,9 @@ case_an_image_is_built_and_runs_anywhere() {
     expect_match "the end" '^built shoal.example/built:1 sha256:' "$(tail -n 1 <<<"$told")"
     await_replication
     expect_equal "what it writes on another machine" $'hello from builder\napp\nworld' \
-        "$(machine_exec m4 shoal run shoal.example/built:1)"
+        "$(machine_exec m4 shoal run --rm shoal.example/built:1)"
     expect_equal "owner, and what is gone" $'12:34\ngone' \
-        "$(machine_exec m3 shoal run shoal.example/built:1 sh -c 'stat -c %u:%g /etc/greeting/greeting; test -e /etc/group || echo gone')"
+        "$(machine_exec m3 shoal run --rm shoal.example/built:1 sh -c 'stat -c %u:%g /etc/greeting/greeting; test -e /etc/group || echo gone')"
 
     sed -i 's/^CMD.*/RUN --network=none echo once more \&\& touch mine/' "$context/Dockerfile"
     touch "$context/src/format" # the cache depends on file contents, not on modification times
@@ -77,7 +77,7 @@ END
 case_run_starts_one_container_and_ends_as_it_does() {
     local -i status=0
     given_cluster
-    machine_exec m2 shoal run -e A=1 shoal.example/busybox:1 sh -c 'echo "A is $A"; exit 3' >"$MACHINES_DIR/said" || status=$?
+    machine_exec m2 shoal run --rm -e A=1 shoal.example/busybox:1 sh -c 'echo "A is $A"; exit 3' >"$MACHINES_DIR/said" || status=$?
     expect_equal "exit code" 3 "$status"
     expect_equal "output" 'A is 1' "$(<"$MACHINES_DIR/said")"
     status=0
@@ -89,6 +89,6 @@ case_run_starts_one_container_and_ends_as_it_does() {
     expect_equal "exit code after Ctrl-C" 130 "$status"
     expect_fail 125 machine_exec m2 shoal run m1:9/none:1
     expect_match "what it says" 'none:1' "$output"
-    expect_fail 2 machine_exec m2 shoal run -it shoal.example/busybox:1 sh
+    expect_fail 2 machine_exec m2 shoal run --rm -it shoal.example/busybox:1 sh
     then_clean
 }

@@ -69,16 +69,16 @@ case_one_command_trains_on_two_nodes() {
     local context client status=0 log=$MACHINES_DIR/shared/train.log image=shoal.example/busybox:1
     _short_given_gpus m2 m3
     head -c 2000000 /dev/urandom >"$context/data"
-    echo .env | tee "$context/.env" >"$context/.dockerignore"
-    echo 'test ! -e .env && touch new && echo "rank $PET_NODE_RANK/$PET_NNODES*$PET_NPROC_PER_NODE $(wc -c <data)" | tee /results/out' >"$context/train"
+    echo .env | tee "$context/.env" >"$context/.gitignore"
+    echo 'test ! -e .env && touch new && echo "rank $PET_NODE_RANK/$PET_NNODES*$PET_NPROC_PER_NODE $(wc -c <data)" | tee out$PET_NODE_RANK' >"$context/train"
     _short run -d --name first --gpus 1 "$image" sh -c 'trap exit TERM; sleep 999 & wait'
     _short run --name train --gpus 2 --nodes 2 --image "$image" -- sh train >"$log" 2>&1 &
     client=$!
     expect_soon 40 "the position is shown" eval 'cat "$log"; grep -q "position 1 of" "$log"'
-    _short delete pod first
+    _short delete job first
     wait "$client" || fail "the run failed: $(<"$log")"
     expect_equal "the lines of the ranks" 2 "$(grep -c 'rank [01]/2\*2 2000000' "$log")"
-    expect_equal "the results" 'rank 1/2*2 2000000' "$(_short run --volume results-train-1:/r "$image" cat /r/out)"
+    expect_equal "the results" 'rank 1/2*2 2000000' "$(<"$context/out1")"
     echo >>"$context/data"
     expect_match "the changes" 'sent [0-9]{2}Ki.*2000001' "$(_short run --nodes 1 --image "$image" -- sh -c 'wc -c <data' 2>&1)"
 
@@ -90,7 +90,7 @@ case_one_command_trains_on_two_nodes() {
         sh -c 'for end in x "\r"; do yes | head -c 3000000 | tr "\n" $end; echo; done' | wc -c)"
 
     _short run --name again --gpus 2 --nodes 2 --priority-class shoal-preemptible --no-upload --image "$image" -- \
-        sh -c 'mkdir /results/saved || exit 3; trap "exit 1" TERM; echo saved; sleep 999 & wait' >"$log" 2>&1 &
+        sh -c 'mkdir saved || exit 3; trap "exit 1" TERM; echo saved; sleep 999 & wait' >"$log" 2>&1 &
     client=$!
     expect_soon 40 "the first attempt runs" eval '[[ $(grep -c " saved$" "$log") == 2 ]]'
     _short run --gpus 1 "$image" true

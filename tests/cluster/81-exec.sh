@@ -114,13 +114,13 @@ wait deleted
 end 0
 STEPS
     expect_equal "kubectl run -i" "piped" "$(echo piped | k m3 run piped -i --rm --quiet --restart=Never --image=shoal.example/busybox:1 -- cat)"
-    _terminal m3 shoal run -it shoal.example/busybox:1 sh >/dev/null <<'STEPS'
+    _terminal m3 shoal run --rm -it shoal.example/busybox:1 sh >/dev/null <<'STEPS'
 wait #
 say tty; exit 5
 wait /dev/pts/0
 end 5
 STEPS
-    expect_equal "shoal run -i" "piped" "$(echo piped | machine_exec m5 shoal run -i shoal.example/busybox:1 cat)"
+    expect_equal "shoal run -i" "piped" "$(echo piped | machine_exec m5 shoal run --rm -i shoal.example/busybox:1 cat)"
     machine_exec m1 shoal delete pod console
     then_clean
 }

@@ -9,6 +9,10 @@ struct upload_request {
     const char *path; /* A directory becomes the image's root, and a file becomes "/file". */
     const char *name; /* "localhost/NAME". What its last upload has is not sent again. */
     const struct dockerfile_ignore *ignore; /* May be NULL. ".git" is always left out. */
+    /* May be NULL. Gets each path below the directory, a parent before its entries, and before any
+     * contents are read. Returns 1 to leave it out with all below it, 0 to send it, or -1. */
+    int (*filter)(void *user, const char *path, bool is_directory, struct error *error);
+    void *user;
     bool is_dry_run;
 };
 

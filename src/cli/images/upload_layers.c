@@ -59,6 +59,12 @@ static int list_upload_entry(struct upload_files *files, const char *path, struc
         return 0;
     if (lstat(path, &info) < 0)
         return error_set_errno(error, errno, "cannot read %s", path);
+    const struct upload_request *request = files->request;
+    const int verdict = request->filter != NULL
+                            ? request->filter(request->user, relative, S_ISDIR(info.st_mode), error)
+                            : 0;
+    if (verdict != 0)
+        return verdict < 0 ? -1 : 0;
     if (string_has_prefix(strrchr(path, '/'), "/.wh."))
         return error_set(error, ERROR_INVALID, "%s: images reserve the prefix .wh.", path);
     if (S_ISDIR(info.st_mode) && list_upload_directory(files, path, error) < 0)

@@ -1,18 +1,25 @@
-/* shoal cp: copies files to and from a container as a tar stream. A thread reads or writes the
- * local files, so that the event loop stays free for the stream. */
+/* shoal cp: copies files to and from a container, or from a volume, as a tar stream. A thread reads
+ * or writes the local files, so that the event loop stays free for the stream. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "model/object/workspace.h"
 #include "os/platform.h"
 #include "os/thread.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/pods/cp_source.h"
 #include "src/cli/pods/session.h"
 #include "src/cli/project/context.h"
+#include "src/cli/run/workspace.h"
+#include "src/cli/volumes/volume_read.h"
 #include "tar/tarball.h"
 
 static const struct cli_option options[] = {
@@ -21,59 +28,38 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* A source or destination: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
-struct location {
-    char *namespace_name, *pod; /* `pod` is NULL for a local path. */
-    const char *path;
-};
-
 struct files {
     struct cli *cli;
     const char *path;
     const char *name; /* Name of the incoming file or directory. */
     int fd;           /* The thread's end of the pipe. */
-    bool packs;
+    bool packs, skips_git;
     int result;
     struct error error;
 };
 
-/* Parses an operand. A path that starts with '/' or '.' is local even if it contains a colon. */
-static struct location parse_location(const char *text, const char *namespace_name)
-{
-    const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
-    const char *slash = strchr(text, '/');
-    if (colon == NULL)
-        return (struct location){.path = text};
-    if (string_has_prefix(text, "pod/")) { /* Accept "pod/NAME", as printed by `get -o name`. */
-        text += 4;
-        slash = NULL;
-    }
-    if (slash == NULL || slash > colon)
-        return (struct location){mem_strdup(namespace_name),
-                                 mem_strndup(text, (size_t)(colon - text)), colon + 1};
-    return (struct location){mem_strndup(text, (size_t)(slash - text)),
-                             mem_strndup(slash + 1, (size_t)(colon - slash - 1)), colon + 1};
-}
-
-static void location_fini(struct location *location)
-{
-    mem_free(location->namespace_name);
-    mem_free(location->pod);
-}
-
 static void print(void *user, const char *text)
 {
     const struct cli *cli = user;
-    fprintf(cli->io.err, "shoal: %s\n", text);
+    buf_auto_t plain = BUF_INIT;
+    output_plain(&plain, text);
+    fprintf(cli->io.err, "shoal: %s\n", buf_text(&plain));
+}
+
+static int unpack(void *user, int in_fd, struct error *error)
+{
+    const struct files *files = user;
+    const struct tarball_target target = {
+        .path = files->path, .name = files->name, .is_atomic = true, .skips_git = files->skips_git};
+    return tarball_unpack(in_fd, &target, &(struct tarball_notes){files->cli, print}, error);
 }
 
 static void *work(void *user)
 {
     struct files *files = user;
     const struct tarball_notes notes = {files->cli, print};
-    const struct tarball_target target = {.path = files->path, .name = files->name};
     files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
-                                 : tarball_unpack(files->fd, &target, &notes, &files->error);
+                                 : unpack(files, files->fd, &files->error);
     close(files->fd);
     return NULL;
 }
@@ -91,15 +77,13 @@ static char *base_name(const char *path)
     return is_name ? mem_strndup(path + begin, end - begin) : mem_strdup(".");
 }
 
-static int copy(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
-                const struct location *remote, const struct location *local, bool out,
-                int *ret_code, struct error *error)
+static int copy_with_pod(struct files files, const struct cp_source *source, int *ret_code,
+                         struct error *error)
 {
     int fds[2];
     pthread_t thread;
     buf_auto_t path = BUF_INIT;
-    char *name = base_name(remote->path);
-    struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
+    const bool out = !files.packs;
     if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for copying files");
     signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
@@ -108,12 +92,12 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     int result = thread_start(&thread, 0, work, &files, &ERROR_INIT);
     if (stream == NULL || result < 0)
         abort(); /* Out of memory. */
-    session_path(remote->namespace_name, remote->pod, "exec", !out, false,
-                 cli_value(arguments, "container"), &path);
+    session_path(buf_text(&source->namespace_name), buf_text(&source->pod), "exec", !out, false,
+                 source->container, &path);
     buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
-    percent_escape(&path, remote->path);
-    result = session_copy(cli, client, buf_text(&path), out ? NULL : stream, out ? stream : NULL,
-                          ret_code, error);
+    percent_escape(&path, buf_text(&source->path));
+    result = session_copy(files.cli, source->client, buf_text(&path), out ? NULL : stream,
+                          out ? stream : NULL, ret_code, error);
     bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
     pthread_join(thread, NULL);
@@ -123,49 +107,112 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
         *error = files.error;
         result = -1;
     }
-    mem_free(name);
     return result;
+}
+
+/* Only a pod can mount NFS or the volume of a CSI driver. */
+static int copy_from_volume(struct files *files, struct cp_source *source, int *ret_code,
+                            struct error *error)
+{
+    const struct volume_source volume = {source->client, buf_text(&source->namespace_name),
+                                         buf_text(&source->pvc)};
+    if (volume_read_files(&volume, buf_text(&source->path), NULL, unpack, files, error) == 0)
+        return 0;
+    if (strstr(error->message, MODEL_VOLUME_NEEDS_POD) == NULL)
+        return -1;
+    *error = ERROR_INIT;
+    struct own_pod reader = {files->cli, source->client, volume.namespace_name, BUF_INIT};
+    const int result = cp_source_start_reader(source, &reader, error) < 0
+                           ? -1
+                           : copy_with_pod(*files, source, ret_code, error);
+    if (reader.name.size_bytes > 0)
+        (void)own_pod_delete(&reader, &ERROR_INIT);
+    buf_fini(&reader.name);
+    return result;
+}
+
+/* Once a finished run has nothing more to give, its workspace goes with its Job. */
+static int copy_results(struct cli *cli, const struct cp_source *source, const char *directory,
+                        int *ret_code, struct error *error)
+{
+    const struct workspace workspace = {cli, source->client, source->job, directory, NULL};
+    const bool has_finished = string_equal(field_condition(source->job, "Complete"), "True") ||
+                              string_equal(field_condition(source->job, "Failed"), "True");
+    enum workspace_state state = WORKSPACE_NEEDED;
+    (void)mkdir(directory, 0777);
+    if (workspace_fetch(&workspace, UINT64_MAX, &state, error) < 0)
+        return error->code == ERROR_NOT_FOUND && has_finished
+                   ? error_prefix(error, "the workspace is gone, as when a run writes no file")
+                   : -1;
+    if (state == WORKSPACE_UNUSED)
+        fprintf(cli->io.err, "The run has not written any file.\n");
+    *ret_code = state == WORKSPACE_NEEDED ? CLI_FAILURE : CLI_OK;
+    return state != WORKSPACE_NEEDED && has_finished ? workspace_release(&workspace, error) : 0;
+}
+
+static int copy(struct cli *cli, struct cp_source *source, const char *local, bool out,
+                int *ret_code, struct error *error)
+{
+    MEM_AUTO char *name = base_name(source->given_path);
+    struct files files = {
+        .cli = cli, .path = local, .name = name, .packs = !out, .skips_git = source->job != NULL};
+    if (out) /* An interrupted download then deletes its partial file. */
+        client_catch_signals(source->client);
+    if (source->wants_results)
+        return copy_results(cli, source, local, ret_code, error);
+    return source->pvc.size_bytes > 0 ? copy_from_volume(&files, source, ret_code, error)
+                                      : copy_with_pod(files, source, ret_code, error);
+}
+
+/* A path that starts with '/' or '.' is local even if it contains a colon. */
+static bool is_remote(const char *text)
+{
+    return text[0] != '/' && text[0] != '.' && strchr(text, ':') != NULL;
 }
 
 static int run(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
     int code = CLI_OK;
     if (cli_operands_count(arguments) != 2)
         return cli_usage_error(cli, arguments, "specify a source and a destination");
-    struct location from = parse_location(cli_operand(arguments, 0), resource_namespace(arguments));
-    struct location to = parse_location(cli_operand(arguments, 1), resource_namespace(arguments));
-    bool out = from.pod != NULL;
-    if (out == (to.pod != NULL))
-        code = cli_usage_error(cli, arguments,
+    const bool out = is_remote(cli_operand(arguments, 0));
+    const char *remote = cli_operand(arguments, !out), *local = cli_operand(arguments, out);
+    if (!is_remote(remote) || is_remote(local))
+        return cli_usage_error(cli, arguments,
                                "one argument must be POD:PATH and the other a local path");
-    else if (from.path[0] == '\0' || to.path[0] == '\0')
-        code = cli_usage_error(cli, arguments, "a path is missing");
-    else if (!out && access(from.path, R_OK) < 0)
-        code = (error_set_errno(&error, errno, "%s", from.path), cli_fail(cli, &error));
-    else if (cli_connect(cli, arguments, &client, &error) < 0 ||
-             copy(cli, client, arguments, out ? &from : &to, out ? &to : &from, out, &code,
-                  &error) < 0)
+    if (local[0] == '\0' || (!out && strchr(remote, ':')[1] == '\0'))
+        return cli_usage_error(cli, arguments, "a path is missing");
+    if (!out && access(local, R_OK) < 0)
+        return error_set_errno(&error, errno, "%s", local), cli_fail(cli, &error);
+    struct cp_source source = {.container = cli_value(arguments, "container")};
+    if (cli_connect(cli, arguments, &source.client, &error) < 0 ||
+        cp_source_find(&source, cli, resource_namespace(arguments), remote, out, &error) < 0 ||
+        copy(cli, &source, local, out, &code, &error) < 0)
         code = cli_fail(cli, &error);
-    location_fini(&from);
-    location_fini(&to);
+    cp_source_fini(&source);
     return code;
 }
 
 const struct cli_command command_cp = {
     .name = "cp",
-    .synopsis = "[NAMESPACE/]POD:PATH PATH | PATH [NAMESPACE/]POD:PATH",
-    .summary = "Copy files and directories to and from containers",
+    .synopsis = "SOURCE:PATH PATH | PATH POD:PATH | job/RUN: DIRECTORY",
+    .summary = "Copy files to and from containers, and from volumes",
     .description =
-        "The image does not need tar. Permissions and times are preserved, and files copied in "
+        "SOURCE is [NAMESPACE/]POD, KIND/NAME or pvc/NAME. The image does not need tar, and a "
+        "path\n"
+        "in a PVC needs no running pod. Permissions and times are preserved, and files copied in "
         "are\n"
         "owned by the container's user. If the destination directory exists, an upload is placed\n"
         "inside it and a download is merged into it. Links that point outside the copy are "
-        "skipped.",
+        "skipped.\n"
+        "For the whole workspace of `shoal run`, fetches its results: they replace no file that "
+        "you\n"
+        "have changed or did not send. Any other download replaces local files.",
     .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
-                "shoal cp web-0:/etc/nginx ./nginx\n"
-                "shoal cp shop/db-0:/tmp/dump.sql . -c main",
+                "shoal cp shop/db-0:/tmp/dump.sql . -c main\n"
+                "shoal cp pvc/data:/reports reports\n"
+                "shoal cp job/train: .                 # the results of a run",
     .options = options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,

@@ -404,6 +404,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
         NOTHING,
         NOTHING,
         NOTHING,
+        {.request = "POST " CORE "pods?dryRun=All", .status = 201, .body = "{}"},
         {.request = "POST " CORE "pods",
          .contains = "\"compose.shoal.dev/one-off\":\"true\"",
          .status = 201,
@@ -412,7 +413,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
     const char *file =
         fake_file("compose.yaml", "{name: shop, services: {tool: {image: t, profiles: [p]}}}");
     struct fake_run run = FAKE_RUN(script, "run", "-d", "-f", file, "--service", "tool", "true");
-    ck_assert_str_eq(run.out, "tool-run-x\n");
+    EXPECT_HAS(run.out, "tool-run-");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("run", "-f", project_file(), "--service", "other");
     ck_assert_int_eq(run.code, 125);

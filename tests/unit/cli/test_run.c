@@ -1,4 +1,4 @@
-/* shoal run --image. */
+/* shoal run. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,28 +11,57 @@ START_TEST(a_dry_run_prints_the_objects)
     struct fake_run run = FAKE_RUN_ALONE("run", "--dry-run", "--name=t", "--gpus=4", "--nodes=2",
                                          "--image=i", "--", "torchrun", "--nodes=9");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "name: results-t-1");
-    EXPECT_HAS(run.out, "volume-per-index: results");
+    EXPECT_HAS(run.out, "name: workspace-t-1");
+    EXPECT_HAS(run.out, "volume-per-index: workspace");
     EXPECT_HAS(run.out, "completions: 2");
     EXPECT_HAS(run.out, "- torchrun");
     EXPECT_HAS(run.out, "PET_NPROC_PER_NODE");
     fake_run_fini(&run);
-    run = FAKE_RUN_ALONE("run", "--dry-run", "--nodes=2", "--volume=nfs:/results",
-                         "--toleration-seconds=15", "--image=i");
+    run = FAKE_RUN_ALONE("run", "--dry-run", "--nodes=2", "--volume=nfs:/workspace",
+                         "--toleration-seconds=15", "i");
     EXPECT_HAS(run.out, "tolerationSeconds: 15");
     EXPECT_HAS(run.out, "claimName: nfs");
-    EXPECT_HAS_NOT(run.out, "results-");
+    EXPECT_HAS_NOT(run.out, "workspace-");
+    fake_run_fini(&run);
+}
+END_TEST
+
+static const char *const spellings[][2] = {
+    {"-m16g", "memory: 16Gi"},
+    {"--memory=512MB", "memory: 512Mi"},
+    {"--memory=1.5Gi", "memory: 1.5Gi"},
+    {"--shm-size=2g", "sizeLimit: 2Gi"},
+    {"--gpus=count=2,capabilities=compute", "nvidia.com/gpu: \"2\""},
+    {"--gpus=\"device=0,2,3\"", "nvidia.com/gpu: \"3\""},
+    {"-p127.0.0.1:80:81", "hostIP: "},
+    {"--time=2m", "activeDeadlineSeconds: 120"},
+    {"--restart=on-failure:3", "backoffLimit: 3"},
+    {"--mount=type=volume,src=a,target=/a,readonly", "readOnly: true"},
+    {"-eA=$(B)", "$$(B)"},
+    {"-eHOME", "secretKeyRef"},
+};
+
+START_TEST(the_spellings_of_docker_work)
+{
+    fake_home = "/private";
+    struct fake_run run = FAKE_RUN_ALONE("run", "--dry-run", spellings[_i][0], "i");
+    EXPECT_HAS(run.out, spellings[_i][1]);
+    EXPECT_HAS_NOT(run.out, "/private");
     fake_run_fini(&run);
 }
 END_TEST
 
 static const char *const mistakes[][3] = {
-    {"--nodes=2", "i", "--nodes requires --image"},
     {"--nodes=0", "--image=i", "--nodes must be"},
-    {"--toleration-seconds=1m", "--image=i", "must be a number of seconds"},
-    {"-i", "--image=i", "cannot be combined"},
-    {"--volume=./a:/a", "--image=i", "must be PVC:PATH"},
-    {"--volume=a:/a:ro", "--image=i", "must be PVC:PATH"},
+    {"--toleration-seconds=1m", "i", "must be an integer"},
+    {"--gpus=many", "i", "must be a number or all"},
+    {"--restart=often", "i", "--restart must be"},
+    {"--volume=a:a", "i", "must be absolute"},
+    {"--volume=a:/a:shared", "i", "expected SOURCE:PATH"},
+    {"--volume=/dev/null:/a", "i", "cannot be sent"},
+    {"--volume=.:/a:ro", "i", "home directory"},
+    {"--include=a", "i", "needs a directory"},
+    {"--network=a", "i", "--name NAME"},
     {"--image=i", "true", "is not sent"},
 };
 
@@ -50,9 +79,9 @@ START_TEST(a_job_outlives_an_error_of_the_client)
 {
     static const struct fake_exchange script[] = {
         {.status = 201, .body = "{}"}, /* The dry run. */
-        {.status = 200, .body = "{}"}, /* The PVC exists. */
+        {.status = 201, .body = "{}"}, /* The PVC. */
         {.request = "POST /apis/batch/v1/namespaces/default/jobs", .status = 201, .body = "{}"},
-        {.status = 200, .body = "{}"},
+        {.status = 200, .body = "{}", .takes_ms = 3000},
         {.status = 200, .body = "{\"items\":[]}"},
         {.status = 200, .body = "{\"queue\":{\"total\":3,\"items\":[{\"position\":2}]}}"},
         {.status = 401},
@@ -84,16 +113,33 @@ START_TEST(the_result_survives_a_restart_of_the_agent)
 }
 END_TEST
 
-START_TEST(a_pod_outlives_the_connection_to_its_node)
+#define JOB                                                                                        \
+    "{\"metadata\":{\"name\":\"t\",\"namespace\":\"n\",\"labels\":{\"shoal.dev/run\":\"true\"}},"  \
+    "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":[{\"name\":"              \
+    "\"workspace\"}]}]}}}}"
+
+static const struct fake_exchange unfetched[] = {
+    {.status = 502},
+    {.status = 200, .body = "{\"items\":[],\"incomplete\":true}"},
+    {.status = 200,
+     .body = "{\"items\":[{\"path\":\"a\",\"type\":\"file\",\"sizeBytes\":9999999999}],"
+             "\"incomplete\":false}"},
+};
+
+START_TEST(rm_deletes_nothing_while_a_result_is_missing)
 {
-    static const struct fake_exchange script[] = {
-        {.status = 201, .body = "{\"metadata\":{\"name\":\"p\"}}"},
-        {.status = 200, .body = "{\"status\":{\"phase\":\"Running\"}}"},
-        {.body = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", .hang_up = true},
+    const struct fake_exchange script[] = {
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = JOB},
+        {.status = 200,
+         .body = "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}"},
+        {.status = 200, .body = "{\"items\":[]}"},
+        unfetched[_i],
     };
-    struct fake_run run = FAKE_RUN(script, "run", "i");
-    ck_assert_int_eq(run.code, 125);
-    EXPECT_HAS(run.err, "shoal logs -f p -n default");
+    struct fake_run run = FAKE_RUN(script, "run", "--rm", "--name=t", "i");
+    ck_assert_int_eq(run.code, _i == 0 ? 125 : 0);
+    EXPECT_HAS(run.err, "shoal cp -n default job/t: .");
     fake_run_fini(&run);
 }
 END_TEST
@@ -106,7 +152,9 @@ int main(void)
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
-    tcase_add_test(tcase, a_pod_outlives_the_connection_to_its_node);
+    tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
+    tcase_add_loop_test(tcase, rm_deletes_nothing_while_a_result_is_missing, 0,
+                        ARRAY_LENGTH(unfetched));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

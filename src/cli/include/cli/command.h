@@ -60,6 +60,8 @@ struct cli_command {
     const char *description; /* Paragraphs, with no final newline. */
     const char *examples;    /* Lines of "COMMAND # what it does", or NULL. */
     const struct cli_option *options; /* NULL if the command has no options of its own. */
+    /* Pairs of another program's option and what to do instead, up to a NULL. May be NULL. */
+    const char *const (*option_hints)[2];
     enum cli_operands operands;
     unsigned own_operands; /* If 1 or 2, option parsing stops after this many operands. */
     bool remote;           /* Connects to an agent, so also accepts --server and --kubeconfig. */

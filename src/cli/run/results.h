@@ -1,0 +1,47 @@
+/* Merges the files that a run has written into a local directory (docs/adr/0315). The list of files
+ * and their stream come from a pod, so only the record and the directory are trusted.
+ *
+ * A file is replaced only if it still is as the record has it, and only by a complete one. Nothing
+ * is deleted, no link is followed, and nothing is written outside the directory or in a ".git". */
+#ifndef SHOAL_CLI_RUN_RESULTS_H
+#define SHOAL_CLI_RUN_RESULTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* Starts the name of a file that is being received. */
+#define RESULTS_PARTIAL_PREFIX ".shoal-partial-"
+
+struct results {
+    int dir_fd; /* Borrowed. */
+    /* The last version of each file that both sides had, by its path. Borrowed, and updated. */
+    json_t *record;
+    uint64_t spare_bytes; /* What may still be added to the directory. */
+
+    json_t *wanted;   /* Maps each path to request to a checksum that makes it needless, or "". */
+    json_t *sizes;    /* The listed sizes of those that have not arrived. */
+    json_t *received; /* The paths that were written. */
+    json_t *rejected; /* Maps the paths that stay in the workspace to the reason. */
+    size_t deferred_count; /* These files exceed `spare_bytes`. */
+    uint64_t deferred_bytes, received_bytes;
+    bool is_incomplete; /* The list was. */
+    bool has_any;       /* The run has written something, whether or not it was received. */
+};
+
+/* Adds the file or link `path` in `dir_fd` to a record, as one that is sent. */
+int results_record_sent(json_t *record, int dir_fd, const char *path, struct error *error);
+
+/* Call these in order. The first three members must be set, and the others zero. `listing` is the
+ * recursive list of the workspace (volume/files.h). Small files are preferred. */
+void results_plan(struct results *results, const json_t *listing);
+/* Reads the response to a request for some of `wanted`. Blocks. After a failure, the files that
+ * arrived completely remain, and the others are as before. */
+int results_receive(struct results *results, int in_fd, struct error *error);
+/* Returns true if the directory now has everything that the run has written. */
+bool results_are_complete(const struct results *results);
+void results_fini(struct results *results);
+
+#endif

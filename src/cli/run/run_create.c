@@ -1,0 +1,269 @@
+/* Creates the objects of a run. Nothing is sent or created for one that would be rejected. */
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/text.h"
+#include "model/admission/pod_security.h"
+#include "model/encoding/json_field.h"
+#include "model/object/workspace.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/output/output.h"
+#include "src/cli/run/run_internal.h"
+#include "src/cli/run/workspace.h"
+#include "src/cli/volumes/volume_read.h"
+
+/* A node copies files only into a volume of its own, which the default class may not provide. */
+#define WORKSPACE_CLASS   "shoal-disk"
+#define REMOVAL_MS        30000 /* Its pods may have yet to stop. */
+#define REMOVAL_POLL_MS   100
+#define COMMAND_BYTES_MAX 1024
+#define SHELL_SAFE_CHARS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
+
+/* ---- Manifests */
+
+/* Returns a new string with the operands, quoted for a shell. */
+static json_t *command_of(const struct cli_arguments *arguments)
+{
+    buf_auto_t text = BUF_INIT;
+    for (size_t i = cli_value(arguments, "image") == NULL; i < cli_operands_count(arguments); i++) {
+        const char *word = cli_operand(arguments, i);
+        const bool is_plain = word[0] != '\0' && word[strspn(word, SHELL_SAFE_CHARS)] == '\0';
+        buf_append_text(&text, text.size_bytes > 0 ? " " : "");
+        if (text.size_bytes + strlen(word) > COMMAND_BYTES_MAX)
+            return json_sprintf("%s...", buf_text(&text));
+        buf_append_text(&text, is_plain ? "" : "'");
+        for (; *word != '\0'; word++)
+            buf_append(&text, *word == '\'' ? "'\\''" : word, *word == '\'' ? 4 : 1);
+        buf_append_text(&text, is_plain ? "" : "'");
+    }
+    return json_string(buf_text(&text));
+}
+
+static json_t *job_metadata(const struct run *run)
+{
+    const char *user = run->cli->io.environment("USER");
+    return json_pack("{s:s, s:{s:s}, s:{s:s, s:o, s:o*}}", "name", buf_text(&run->name), "labels",
+                     MODEL_LABEL_RUN_JOB, "true", "annotations", "shoal.dev/gang", "true",
+                     MODEL_ANNOTATION_RUN_COMMAND, command_of(run->arguments),
+                     MODEL_ANNOTATION_RUN_USER, user != NULL ? json_string(user) : NULL);
+}
+
+/* The Job may be displaced and resume. Its own errors are final, unless it has retries. */
+json_t *run_job_of(struct run *run)
+{
+    json_t *spec = field_at(run->pod, "spec");
+    /* A command that exits with 0 at its deadline has failed too, but no rule can match that. */
+    const bool has_limit = run->retries_count > 0 || cli_value(run->arguments, "time") != NULL;
+    run_default_variable(run, "PYTHONUNBUFFERED", "1");
+    if (json_array_size(run->uploads) > 0) /* Its caches would come back as results. */
+        run_default_variable(run, "PYTHONDONTWRITEBYTECODE", "1");
+    if (run->nodes_count > 1)
+        json_object_set_new(spec, "affinity",
+                            json_pack("{s:{s:[{s:s, s:{s:{s:s}}}]}}", "podAntiAffinity",
+                                      "requiredDuringSchedulingIgnoredDuringExecution",
+                                      "topologyKey", "kubernetes.io/hostname", "labelSelector",
+                                      "matchLabels", "job-name", buf_text(&run->name)));
+    json_t *rules = json_pack("[{s:s, s:[{s:s}]}]", "action", "Ignore", "onPodConditions", "type",
+                              "DisruptionTarget");
+    if (run->retries_count == 0)
+        json_array_append_new(rules, json_pack("{s:s, s:{s:s, s:[i]}}", "action", "FailJob",
+                                               "onExitCodes", "operator", "NotIn", "values", 0));
+    return json_pack(
+        "{s:s, s:s, s:o, s:{s:s, s:i, s:i, s:o*, s:{s:o}, s:{s:O, s:O}}}", "apiVersion", "batch/v1",
+        "kind", "Job", "metadata", job_metadata(run), "spec", "completionMode", "Indexed",
+        "completions", (int)run->nodes_count, "parallelism", (int)run->nodes_count, "backoffLimit",
+        has_limit ? json_integer(run->retries_count) : NULL, "podFailurePolicy", "rules", rules,
+        "template", "metadata", field_at(run->pod, "metadata"), "spec", spec);
+}
+
+/* A volume in a directory can exceed its request. */
+static json_t *claim_named(json_t *name, const char *job)
+{
+    return json_pack("{s:s, s:s, s:{s:o, s:{s:s*}}, s:{s:s*, s:[s], s:{s:{s:s}}}}", "apiVersion",
+                     "v1", "kind", "PersistentVolumeClaim", "metadata", "name", name, "labels",
+                     "job-name", job, "spec", "storageClassName",
+                     job != NULL ? WORKSPACE_CLASS : NULL, "accessModes", "ReadWriteOnce",
+                     "resources", "requests", "storage", "1Gi");
+}
+
+/* Returns a new array of the objects that belong to this run alone. */
+static json_t *own_objects(const struct run *run, bool with_values)
+{
+    json_t *objects = json_array();
+    const char *name = buf_text(&run->name);
+    for (long i = 0; i < run->nodes_count && run->has_workspace; i++)
+        json_array_append_new(
+            objects, claim_named(json_sprintf(MODEL_WORKSPACE_VOLUME "-%s-%ld", name, i), name));
+    json_array_append_new(objects, run_secret(run, with_values));
+    return objects;
+}
+
+int run_print(const struct run *run, json_t *manifest, struct error *error)
+{
+    json_auto_t *list = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "List", "items",
+                                  own_objects(run, false));
+    json_append_to(list, "items", json_incref(manifest));
+    return output_document(run->cli, list, true, error);
+}
+
+/* ---- Requests */
+
+static const struct model_kind_info *kind_of(const json_t *manifest)
+{
+    return model_kind_find_api(field_text(manifest, "apiVersion"), field_text(manifest, "kind"));
+}
+
+/* `ret_created` may be NULL. */
+static int post_manifest(const struct run *run, const json_t *manifest, const char *query,
+                         json_t **ret_created, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    resource_path(kind_of(manifest), run->namespace_name, NULL, &path);
+    buf_append_text(&path, query);
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&path),
+                                           .content_type = "application/json",
+                                           .json = manifest};
+    struct client_response response;
+    if (client_fetch(run->client, &request, &response, error) < 0)
+        return -1;
+    for (size_t i = 0; i < response.warnings_count && query[0] == '\0'; i++)
+        output_warning(run->cli, response.warnings[i]);
+    if (ret_created != NULL)
+        *ret_created = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    client_response_fini(&response);
+    return 0;
+}
+
+static int validate_run(const struct run *run, const json_t *manifest, struct error *error)
+{
+    if (post_manifest(run, manifest, "?dryRun=All", NULL, error) == 0)
+        return 0;
+    if (error->code == ERROR_EXISTS)
+        return error_set(error, ERROR_EXISTS,
+                         "the name is in use; choose another, or run: shoal delete -n %s %s %s",
+                         run->namespace_name, kind_of(manifest)->singular, buf_text(&run->name));
+    if (strstr(error->message, MODEL_USER_NAMESPACES_LABEL) == NULL)
+        return -1;
+    *error = ERROR_INIT;
+    json_object_set_new(field_at(run->pod, "spec"), "hostUsers", json_false());
+    return post_manifest(run, manifest, "?dryRun=All", NULL, error);
+}
+
+static int upload_paths(struct run *run, struct error *error)
+{
+    JSON_ARRAY_FOREACH (upload, run->uploads) {
+        buf_auto_t reference = BUF_INIT;
+        if (workspace_upload(run->cli, run->arguments, run->client, field_text(upload, "path"),
+                             field_true(upload, "isWorkspace") ? run->sent : NULL, &reference,
+                             error) < 0)
+            return -1;
+        json_object_set_new(field_at(upload, "image"), "reference",
+                            json_string(buf_text(&reference)));
+    }
+    return 0;
+}
+
+/* As in Docker, a volume is created when it is first named. */
+static int create_named_claims(const struct run *run, struct error *error)
+{
+    JSON_ARRAY_FOREACH (name, run->named) {
+        json_auto_t *live = NULL, *claim = claim_named(json_incref(name), NULL);
+        if (resource_get(run->client, kind_of(claim), run->namespace_name, json_text(name), &live,
+                         &ERROR_INIT) == 0)
+            continue;
+        if (post_manifest(run, claim, "", NULL, error) < 0)
+            return -1;
+        fprintf(run->cli->io.err, "persistentvolumeclaim/%s created\n", json_text(name));
+    }
+    return 0;
+}
+
+/* Deletes the PVC that an earlier run of the same name has left, unless it has files that may not
+ * have come back. Returns true once it is gone. */
+static bool remove_earlier_workspace(const struct run *run, const char *name)
+{
+    const struct model_kind_info *kind = &model_kind_persistentvolumeclaim;
+    const struct volume_source source = {run->client, run->namespace_name, name};
+    const uint64_t until_ms = client_now_ms(run->client) + REMOVAL_MS;
+    json_auto_t *claim = NULL, *listing = NULL;
+    buf_auto_t path = BUF_INIT;
+    resource_path(kind, run->namespace_name, name, &path);
+    if (client_get(run->client, buf_text(&path), &claim, &ERROR_INIT) == 0 &&
+        field_at(claim, "metadata.deletionTimestamp") == NULL &&
+        field_at(claim, "metadata.ownerReferences") == NULL &&
+        (json_object_get(field_at(claim, "metadata.labels"), "job-name") == NULL ||
+         volume_read_listing(&source, &listing, &ERROR_INIT) < 0 ||
+         json_array_size(field_at(listing, "items")) > 0 || field_true(listing, "incomplete") ||
+         client_delete(run->client, buf_text(&path), &ERROR_INIT) < 0))
+        return false;
+    while (client_get(run->client, buf_text(&path), NULL, &ERROR_INIT) == 0) {
+        if (client_now_ms(run->client) >= until_ms)
+            return false;
+        client_sleep(run->client, REMOVAL_POLL_MS);
+    }
+    return true;
+}
+
+/* An earlier workspace is not reused, because its old files would come back as results. */
+static int create_own_object(const struct run *run, const json_t *object, struct error *error)
+{
+    const char *name = field_text(object, "metadata.name"), *space = run->namespace_name;
+    if (post_manifest(run, object, "", NULL, error) == 0)
+        return 0;
+    if (error->code != ERROR_EXISTS || !kind_of(object)->owns_volume_data)
+        return -1;
+    *error = ERROR_INIT;
+    if (remove_earlier_workspace(run, name))
+        return post_manifest(run, object, "", NULL, error);
+    return error_set(
+        error, ERROR_EXISTS,
+        "an earlier run of this name has left its workspace; copy it with `shoal cp -n "
+        "%s pvc/%s:/ ../%s`, and delete it with `shoal delete -n %s pvc -l job-name=%s`",
+        space, name, name, space, buf_text(&run->name));
+}
+
+static void delete_own_objects(const struct run *run, const json_t *objects, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        buf_auto_t path = BUF_INIT;
+        const json_t *object = json_array_get(objects, i);
+        resource_path(kind_of(object), run->namespace_name, field_text(object, "metadata.name"),
+                      &path);
+        (void)client_delete(run->client, buf_text(&path), &ERROR_INIT);
+    }
+}
+
+static bool may_have_succeeded(const struct error *error)
+{
+    return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT ||
+           error->code == ERROR_IO;
+}
+
+int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct error *error)
+{
+    json_auto_t *objects = own_objects(run, true), *secret = run_secret(run, false);
+    size_t count = 0;
+    if (cli_connect(run->cli, run->arguments, &run->client, error) < 0 ||
+        validate_run(run, manifest, error) < 0 || upload_paths(run, error) < 0 ||
+        create_named_claims(run, error) < 0)
+        return -1;
+    while (count < json_array_size(objects) &&
+           create_own_object(run, json_array_get(objects, count), error) == 0)
+        count++;
+    const bool is_prepared = count == json_array_size(objects);
+    if (!is_prepared || post_manifest(run, manifest, "", ret_created, error) < 0) {
+        if (!is_prepared || !may_have_succeeded(error))
+            delete_own_objects(run, objects, count);
+        return -1;
+    }
+    struct error failure = ERROR_INIT;
+    if (secret != NULL &&
+        workspace_set_owner(run->client, kind_of(secret), field_text(secret, "metadata.name"),
+                            *ret_created, &failure) < 0) {
+        error_prefix(&failure, "the Secret will outlast the run");
+        output_warning(run->cli, failure.message);
+    }
+    return 0;
+}

@@ -1,0 +1,52 @@
+/* Sends a directory to the workspace of a run, and brings its results back (docs/adr/0315). */
+#ifndef SHOAL_CLI_RUN_WORKSPACE_H
+#define SHOAL_CLI_RUN_WORKSPACE_H
+
+#include <jansson.h>
+
+#include "model/kind.h"
+#include "src/cli/cli_internal.h"
+#include "src/cli/client/client.h"
+
+#define WORKSPACE_PATH "/workspace"
+
+struct workspace {
+    struct cli *cli;
+    struct client *client;
+    const json_t *job;
+    const char *directory; /* The local one. */
+    json_t *sent;          /* The record of the upload, if this process has it (results.h). */
+};
+
+/* Fails for the user's home directory and its parents. */
+int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error);
+/* Uploads a file, or a directory without what Git ignores and --include does not name. Appends the
+ * reference for an image volume, and fills the record `sent` unless that is NULL. */
+int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
+                     const char *path, json_t *sent, struct buf *reference, struct error *error);
+
+/* Returns where the Job's pods mount their workspaces, or NULL if it is not a run that has any. */
+const char *workspace_mount_path(const json_t *job);
+/* Stores `sent` on this computer, for a later workspace_fetch(). Warns if it cannot. */
+void workspace_remember(const struct workspace *workspace);
+
+enum workspace_state {
+    WORKSPACE_UNUSED,   /* The run has written nothing. */
+    WORKSPACE_RETURNED, /* The directory has all that it has written. */
+    WORKSPACE_NEEDED,
+};
+
+/* Brings back the results of each rank, as far as they fit in `size_bytes_max` and on the disk.
+ * Prints what it has received, and what it has left behind and why. A home directory gets none. */
+int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
+                    enum workspace_state *ret_state, struct error *error);
+/* Call these only if the workspace is not needed, and no pod can write to it again. The first
+ * deletes its PVCs now, and the second when the Job is deleted. */
+int workspace_delete(const struct workspace *workspace, struct error *error);
+int workspace_release(const struct workspace *workspace, struct error *error);
+
+/* Makes an object of the same namespace depend on `owner`. */
+int workspace_set_owner(struct client *client, const struct model_kind_info *kind, const char *name,
+                        const json_t *owner, struct error *error);
+
+#endif
