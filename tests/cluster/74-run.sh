@@ -125,36 +125,40 @@ case_the_habits_of_docker_run_work() {
     gpu_plug m2 3b 0
     gpu_plug m2 3c 1
     gpu_rescan m2
+    machine_exec m1 shoal create namespace habits
     mkdir "$context"
     echo key=value >"$context/.env"
     in_project() { machine_exec m1 env -C "$context" "XDG_STATE_HOME=$context.state" "$@"; }
-    on_terminal() { in_project python3 "$SHOAL_ROOT/tests/cluster/terminal.py" shoal "$@" >/dev/null; }
+    in_habits() { in_project shoal -n habits "$@"; }
+    on_terminal() { in_project python3 "$SHOAL_ROOT/tests/cluster/terminal.py" shoal -n habits "$@" >/dev/null; }
+    # shellcheck disable=SC2317 # expect_soon calls it.
     serves() { # serves JOB PORT: on the loopback interface of its node.
-        machine_exec "$(in_project shoal get pods -l "job-name=$1" -o 'jsonpath={.items[0].spec.nodeName}')" \
+        machine_exec "$(in_habits get pods -l "job-name=$1" -o 'jsonpath={.items[0].spec.nodeName}')" \
             curl -sf "http://127.0.0.1:$2/passwd"
     }
-    in_project shoal run "$image" true
+    in_habits run "$image" true
     printf 'wait etc\nend 0\n' | on_terminal run -it "$image" ls /
     printf 'wait #\nsay exit 5\nend 5\n' | on_terminal run -it --rm "$image" sh
     printf 'wait .env\nend 0\n' | on_terminal run -it --mount "type=bind,src=$context,target=/src" "$image" ls -A /src
-    name=$(in_project shoal run -d "$image" sh -c 'echo 7 >/data.txt && trap exit TERM && { sleep 999 & wait; }')
-    expect_soon_equal 30 "the file" 7 in_project shoal exec "$name" cat /data.txt
+    name=$(in_habits run -d "$image" sh -c 'echo 7 >/data.txt && trap exit TERM && { sleep 999 & wait; }')
+    expect_soon_equal 30 "the file" 7 in_habits exec "$name" cat /data.txt
     for port in '-d -p 8080:80' '-dp 127.0.0.1:3000:80' '-d --name web -p 8081:80'; do
         # shellcheck disable=SC2086 # It has several options.
-        name=$(in_project shoal run $port "$image" sh -c 'trap exit TERM; httpd -f -p 80 -h /etc & wait')
+        name=$(in_habits run $port "$image" sh -c 'trap exit TERM; httpd -f -p 80 -h /etc & wait')
         port=${port%:80}
         expect_soon 30 "the port $port" serves "$name" "${port##*[ :]}"
     done
-    expect_match "a variable" foo=bar "$(in_project shoal run -e foo=bar "$image" env)"
-    expect_match "a file of variables" key=value "$(in_project shoal run --env-file .env "$image" env)"
-    name=$(in_project shoal run -d -e PASSWORD=secret --memory=512m --cpus=.5 -v todo-db:/etc/todos "$image" touch /etc/todos/db)
-    in_project shoal wait "job/$name" --for=condition=Complete --timeout=60s
-    in_project shoal cp pvc/todo-db:/db .
-    expect_equal "the directory" db "$(in_project shoal run -w /app -v "$context:/app" "$image" ls)"
-    expect_match "the GPUs" PET_NPROC_PER_NODE=2 "$(in_project shoal run --rm --gpus all "$image" env)"
-    expect_fail 2 in_project shoal run -d --network todo-app --network-alias mysql "$image"
+    expect_match "a variable" foo=bar "$(in_habits run -e foo=bar "$image" env)"
+    expect_match "a file of variables" key=value "$(in_habits run --env-file .env "$image" env)"
+    name=$(in_habits run -d -e PASSWORD=secret --memory=512m --cpus=.5 -v todo-db:/etc/todos "$image" touch /etc/todos/db)
+    in_habits wait "job/$name" --for=condition=Complete --timeout=60s
+    in_habits cp pvc/todo-db:/db .
+    expect_equal "the directory" db "$(in_habits run -w /app -v "$context:/app" "$image" ls)"
+    expect_match "the GPUs" PET_NPROC_PER_NODE=2 "$(in_habits run --rm --gpus all "$image" env)"
+    expect_fail 2 in_habits run -d --network todo-app --network-alias mysql "$image"
     expect_match "the equivalent" '--name NAME' "$output"
-    in_project shoal delete jobs,pvc --all
+    machine_exec m1 shoal delete namespace habits
+    expect_soon 30 "the uploads are deleted" eval '[[ -z $(_image_objects) ]]'
     rm -rf -- "$context" "$context.state"
     remove_added_images
     gpu_uninstall m2
