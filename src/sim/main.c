@@ -48,6 +48,7 @@ static const char usage[] =
     "  --blips             check that short disturbances do no harm, and that deaths heal in time\n"
     "  --queue             let Jobs wait in a full cluster of at most 8 nodes\n"
     "  --edits             edit workloads and nodes during the faults, and leave rollouts stuck\n"
+    "  --rollouts          kill the coordinator at each step of a rollout, and partition others\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
     "  --no-api            run only the cores, and let users write to them directly\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
@@ -108,6 +109,7 @@ enum option_id {
     BLIPS,
     QUEUE,
     EDITS,
+    ROLLOUTS,
     HISTORY,
     NO_API,
     NO_SHRINK,
@@ -143,6 +145,7 @@ static const struct option long_options[] = {
     {"blips", no_argument, NULL, BLIPS},
     {"queue", no_argument, NULL, QUEUE},
     {"edits", no_argument, NULL, EDITS},
+    {"rollouts", no_argument, NULL, ROLLOUTS},
     {"history", no_argument, NULL, HISTORY},
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
@@ -251,7 +254,7 @@ static bool *flag_of(struct command *command, int id)
         [LINGER] = &command->options.linger,       [NO_API] = &command->options.no_api,
         [NO_SHRINK] = &command->no_shrink,         [HISTORY] = &command->options.history,
         [TRACE] = &command->options.trace,         [QUIET] = &command->quiet,
-        [BLIPS] = &command->options.blips,
+        [BLIPS] = &command->options.blips,         [ROLLOUTS] = &command->options.rollouts,
     };
     return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
@@ -334,6 +337,7 @@ static void print_replay(const struct sim_options *options)
     if (options->no_api)
         fputs(" --no-api", stdout);
     fputs(options->blips ? " --blips" : "", stdout);
+    fputs(options->rollouts ? " --rollouts" : "", stdout);
     fputs(options->linger ? " --linger" : "", stdout);
     fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/sim/blips/blips.h"
+#include "src/sim/checks/coordinators.h"
 #include "src/sim/checks/identity.h"
 #include "src/sim/cluster/api_host.h"
 #include "src/sim/cluster/connections.h"
@@ -164,6 +165,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         models_run(sim);
     else if (options->edits)
         edits_run(sim);
+    else if (options->rollouts)
+        coordinators_run(sim);
     else if (options->gangs)
         gangs_run(sim);
     else if (options->blips)

@@ -20,6 +20,9 @@ test('sim/csi', sim_run, args: ['--csi', '--nodes', '3', '--duration', '20', '--
 foreach nodes, faults : {'3': 'none', '4': 'partition,crash,power', '5': 'swarm'}
   test('sim/edits-' + nodes, sim_run, args: ['--edits', '--nodes', nodes, '--faults', faults, '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach
+foreach nodes : ['3', '6']
+  test('sim/rollouts-' + nodes, sim_run, args: ['--rollouts', '--nodes', nodes, '--no-faults', '--first-seed', '1', '--seeds', '4', '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
+endforeach
 foreach nodes, faults : {'2': 'none', '3': 'partition,crash,power'}
   test('sim/queue-' + nodes, sim_run, args: ['--queue', '--nodes', nodes, '--faults', faults, '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

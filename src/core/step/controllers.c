@@ -82,6 +82,7 @@ struct control_view control_view_between_steps(const struct core *core)
         .lacks_majority = !strong_has_majority(core),
         .may_lose = core->now.boot_ms < core->commits->doubt_boot_ms,
         .is_minority = side_is_minority(core),
+        .is_returning = core->side.state == SIDE_RETURNING,
         .lacks_assignments = core->side.lacks_assignments,
         .side_since_boot_ms = core->side.since_boot_ms,
         .halved_boot_ms =

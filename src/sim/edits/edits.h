@@ -42,6 +42,10 @@ struct edited {
     uint32_t replicas, strategy, partition, writes_count;
     bool paused, is_ordered;
     bool was_empty; /* The last manifest had no replicas. */
+    /* The manifest when the last rollout had finished. */
+    uint32_t finished_version, finished_replicas, finished_strategy;
+    uint32_t next_version; /* One more than the first other version since; or 0. */
+    bool is_plain; /* It has since had no other template, count or strategy; see invariant 60. */
     struct template_history histories[EDIT_TEMPLATES_MAX];
 };
 

@@ -58,6 +58,11 @@ void edits_forget_replaced(struct sim *sim, struct edited *workload)
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (finished_rollouts_last(&sim->nodes[i], workload->uid) != template_hash)
             return;
+    workload->finished_replicas = workload->replicas;
+    workload->finished_strategy = workload->strategy;
+    workload->finished_version = workload->version;
+    workload->next_version = 0;
+    workload->is_plain = true;
     for (uint32_t i = 0; i < workload->templates_count; i++)
         if (i != workload->version)
             workload->histories[i].served_slots = workload->histories[i].replica_counts = 0;
@@ -95,7 +100,7 @@ static bool old_templates_fit(const struct sim *sim, const struct edited *worklo
 struct pod_census {
     uint32_t replicas; /* For a DaemonSet, the nodes that have a pod. */
     uint32_t target, pods_count;
-    uint64_t ready_slots, old_slots;
+    uint64_t ready_slots;
     bool is_ordered, is_paused;
     struct sim_bounds bounds;
 };
@@ -113,7 +118,6 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         census.pods_count++;
         census.ready_slots |= pod->ready && !pod->stopping ? bit_of_slot(pod) : 0;
-        census.old_slots |= edits_version_of(pod->template) != census.target ? bit_of_slot(pod) : 0;
         census.replicas += workload->kind == EDITED_DAEMONSET && node != last;
         last = node;
     }
@@ -121,19 +125,19 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
     return census;
 }
 
+/* As in Kubernetes, further edits can move replicas to a broken template for good. So can the loss
+ * of a StatefulSet's pod. */
 static bool is_available(const struct sim *sim, const struct edited *workload,
                          const struct pod_census *census)
 {
     const struct template_history *target = &workload->histories[census->target];
-    if (workload->kind == EDITED_DAEMONSET || !census->bounds.is_rolling ||
+    if (workload->kind == EDITED_DAEMONSET || !census->bounds.is_rolling || !workload->is_plain ||
+        (workload->kind == EDITED_STATEFULSET && sim->options.faults != 0) ||
         !old_templates_fit(sim, workload, census->target))
         return true;
-    /* An updated slot must not return to the old template during a pause, or in a StatefulSet,
-     * whose new pod may have converted its data. */
-    const bool keeps_target = census->is_paused || workload->kind == EDITED_STATEFULSET;
-    const uint64_t stranded_slots = keeps_target && !fits_somewhere(sim, target)
-                                        ? target->served_slots & ~census->ready_slots
-                                        : 0;
+    /* An updated replica never returns to the old template. */
+    const uint64_t stranded_slots =
+        !fits_somewhere(sim, target) ? target->served_slots & ~census->ready_slots : 0;
     return (census->is_ordered && stranded_slots != 0) ||
            count_bits(census->ready_slots | stranded_slots) + census->bounds.unavailable >=
                census->replicas;
@@ -141,13 +145,12 @@ static bool is_available(const struct sim *sim, const struct edited *workload,
 
 static bool is_within_surge(const struct pod_census *census)
 {
-    /* An ordered StatefulSet scales down only while the pods before the last one are Ready. The
-     * last one also counts if it is a new pod that shields a single old replica (docs/adr/0296). */
+    /* An ordered StatefulSet scales down only while the pods before the last one are Ready.
+     * Recreate has no maxSurge, and a pause keeps the pods that an earlier strategy has added. */
     const uint32_t first_unready = (uint32_t)__builtin_ctzll(~census->ready_slots);
-    const bool may_shield = census->replicas == 1 && (census->old_slots & 1) != 0 &&
-                            census->old_slots > 1 && (census->old_slots >> first_unready) == 0;
     return census->pods_count <= census->replicas + census->bounds.surge ||
-           (census->is_ordered && first_unready + !may_shield < census->pods_count);
+           (census->is_ordered && first_unready + 1 < census->pods_count) ||
+           (census->is_paused && !census->bounds.is_rolling);
 }
 
 bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)

@@ -83,6 +83,12 @@ static void send_manifest(struct sim *sim, struct sim_node *node, struct edited 
     if ((recreates || workload->was_empty) && !workload->paused)
         workload->histories[workload->version].replica_counts |= 1;
     workload->was_empty = workload->replicas == 0;
+    if (workload->next_version == 0 && workload->version != workload->finished_version)
+        workload->next_version = workload->version + 1;
+    workload->is_plain &=
+        workload->replicas == workload->finished_replicas &&
+        workload->strategy == workload->finished_strategy &&
+        (workload->next_version == 0 || workload->next_version == workload->version + 1);
     request_to_api(sim, node,
                    &(struct user_write){.verb = CORE_APPLY,
                                         .key = workload->key,
@@ -344,6 +350,8 @@ void edits_act(struct sim *sim)
         edit_node(sim, node);
     else
         lose_node(sim, node);
+    for (size_t i = 0; i < EDITED_COUNT && percentile >= 62; i++) /* It may have lost a pod. */
+        sim->edits->workloads[i].is_plain &= sim->edits->workloads[i].kind != EDITED_STATEFULSET;
 }
 
 void edits_repair(struct sim *sim)

@@ -90,7 +90,7 @@ def rollout_recovers(case):
 
 
 @kind
-def working_template(case):
+def template_counts(case):
     if case.kind not in ('deploy', 'sts', 'ds') or not (case.item and case.old_item and case.follows_pods()):
         return False
     if case.item.spec.get('paused') and not any(case.before):  # Kubernetes scales its newest ReplicaSet up from zero.

@@ -9,6 +9,8 @@ from sequence import ZONES, Model, parse
 from shoal import Crash
 
 PATIENCE_SECONDS = 30  # How much longer Shoal gets if its outcome differs.
+SILENCE_SECONDS = 300  # The same after the loss of a node: Kubernetes is told of it, and Shoal waits for it to return.
+UNEQUAL = 'Kubernetes has'  # Begins the message of every fault that is not a broken bound or a crash.
 
 Side = namedtuple('Side', 'before after')
 # `causes` says, by object, why the pods of the two sides differed before the step. A scripted sequence is written so that
@@ -39,7 +41,7 @@ def judge(step):
         for key in different:
             reason = explain(step, name, key, causes)
             if reason is None:
-                faults[f'{name}.{key}'] = f'Kubernetes has {theirs.get(key, 0)}; Shoal has {ours.get(key, 0)}'
+                faults[f'{name}.{key}'] = f'{UNEQUAL} {theirs.get(key, 0)}; Shoal has {ours.get(key, 0)}'
                 continue
             reasons.add(reason)
             if key in ('pods', 'desired', 'failed'):
@@ -59,6 +61,13 @@ class Verdict:
     faults: dict = field(default_factory=dict)
     tally: Counter = field(default_factory=Counter)
 
+    def result(self, known_step):
+        """`known_step` is the number of a step that may differ, or None."""
+        if not self.faults:
+            return 'agreement'
+        is_harmless = all(message.startswith(UNEQUAL) for message in self.faults.values())
+        return 'known' if is_harmless and len(self.steps) == known_step else 'fault'
+
     def summary(self):
         return f'step {len(self.steps)} ({self.steps[-1]}) differs in {", ".join(self.faults)}' if self.faults else 'agrees'
 
@@ -76,10 +85,11 @@ def run_step(runner, text, expected, last):
     step = last._replace(old_model=last.model, model=runner.model, actions=parse(text),
                          kubernetes=Side(last.kubernetes.after, expected), shoal=Side(last.shoal.after, ours))
     faults, reasons, causes = judge(step)
-    if faults:
-        runner.cluster.wait(PATIENCE_SECONDS)
-        step = step._replace(shoal=Side(last.shoal.after, runner.settle()))
-        faults, reasons, causes = judge(step)
+    for seconds in [PATIENCE_SECONDS] + [SILENCE_SECONDS for action in step.actions if action.verb == 'lose']:
+        if faults:
+            runner.cluster.wait(seconds)
+            step = step._replace(shoal=Side(last.shoal.after, runner.settle()))
+            faults, reasons, causes = judge(step)
     stable = {name: item.template['v'] for name, item in step.model.objects.items()
               if {(pod.v, pod.state) for pod in pods_of(step.shoal.after, name)} == {(item.template['v'], 'ready')}}
     return step._replace(causes=causes, stable={**step.stable, **stable}), faults, reasons

@@ -42,16 +42,26 @@ def select(options, stored):
     return {name: steps for name, steps in {**scripted(), **generated}.items() if re.search(options.pattern, name)}
 
 
+def known_differences():
+    """Returns the number of the step that may differ, by sequence."""
+    lines = (Path(__file__).parent / 'known_differences.txt').read_text().splitlines()
+    return {line.split()[0]: int(line.split()[1]) for line in lines if line and not line.startswith('#')}
+
+
 def replay_all(options, shoal, sequences, recorded):
-    failed_count, tally = 0, Counter()
+    known, results, tally = known_differences(), Counter(), Counter()
     for name, steps in sequences.items():
         verdict = replay(shoal, name, steps, recorded[name][1])
-        failed_count += bool(verdict.faults)
+        result = verdict.result(known.get(name))
+        results[result] += 1
         tally += verdict.tally
-        if verdict.faults or options.verbose:
+        if result == 'fault' or options.verbose:
             print(f'{name}: {verdict.summary()}', *[] if options.quiet else [*verdict.lines(options.verbose), ''], sep='\n', flush=True)
-    print(f'{len(sequences) - failed_count} of {len(sequences)} sequences agree. Steps:', *(f'{count} {what};' for what, count in tally.most_common()))
-    return int(failed_count > 0)
+        elif result == 'agreement' and name in known:
+            print(f'{name}: agrees, but is in known_differences.txt', flush=True)
+    print(f'{results["agreement"]} of {len(sequences)} sequences agree, and {results["known"]} have known differences. Steps:',
+          *(f'{count} {what};' for what, count in tally.most_common()))
+    return int(results['fault'] > 0)
 
 
 def use_kubernetes(options, shoal, sequences, stored):

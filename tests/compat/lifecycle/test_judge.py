@@ -53,6 +53,11 @@ class JudgeTest(unittest.TestCase):
         self.assertEqual(faults(steps, '1/0/pending// 1/1/pending//', first('new'), second), set())
         self.assertIn('w.pods', faults(steps, first(''), first(''), second))
 
+    def test_a_known_difference_excuses_only_its_step_and_no_bound(self):
+        unequal = {'w.pods': 'Kubernetes has v1 ready; Shoal has v2 ready'}
+        self.assertEqual([Verdict(['a', 'b'], faults=unequal).result(step) for step in (2, 1, None)], ['known', 'fault', 'fault'])
+        self.assertEqual(Verdict(['a', 'b'], faults={**unequal, 'w.floor': 'the Ready pods fell to 0'}).result(2), 'fault')
+
     def test_the_generator_uses_every_verb(self):
         verbs = {action.verb for seed in range(60) for step in generate(seed) for action in parse(step)}
         self.assertLessEqual(NODE_VERBS | {'edit', 'undo', 'set', 'scale', 'kill', 'evict', 'delete'}, verbs)

@@ -14,7 +14,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/kept_slots.h"
+#include "src/core/controllers/workload/plans.h"
 #include "src/core/controllers/workload/workload.h"
 
 #define PODS_SHOWN_MAX 1000
@@ -154,10 +154,7 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
     const struct planning planning = {.ctx = &ctx, .workload = &workload, .pods = pods};
     take_uid(view, key, workload.uid);
     const uint32_t count = (uint32_t)min_u64(workload.controller->slots(&spec), SLOTS_MAX);
-    MEM_AUTO struct slot_set *slots = workload.controller->chooses_slots
-                                          ? kept_slots_choose(&ctx, &workload, count, NULL)
-                                          : slot_set_first(count);
-    workload_take_slots(&workload, slots);
+    workload_predict_slots(&ctx, &workload, count);
     run_refresh(view, &workload);
     workload_view_init(control, view, &workload, &spec, &workload_view);
     plan_pods(&planning, &workload_view);

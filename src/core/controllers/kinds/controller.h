@@ -59,23 +59,17 @@ struct slot_assignments {
     const struct pod_info *pods; /* A list of all of them, which the view owns. */
     /* The best pod that serves, or else the best that is not terminating; or NULL. */
     const struct pod_info *kept;
-    /* As in `struct slot_history`, or 0. Only a reconciliation sets them (workload/bases.c). */
-    uint64_t base_template, next_template;
-    uint64_t undone_template; /* Of a Pending pod that an undo has left, and that may start. */
-    uint64_t spared_template; /* Of an old Pending pod that no rollout will replace. */
-    bool base_has_served;
-    bool has_pending;  /* A pod of the current template waits for a node. */
-    bool lacks_repair; /* Its pod of the base does not serve, but a new one could run on no node. */
-    bool base_fails;   /* Waiting for a pod of the base is unlikely to help. */
-    bool is_stalled;   /* Its new pod is overdue to serve, and the base could take its place. */
-    uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
-    uint32_t running;  /* Assignments that are not terminating. */
-    bool old;          /* Some pod has an old template. */
-    bool current;      /* Some pod has the current template and is not terminating. */
-    bool started;      /* Some pod, of any template, has started and is not terminating. */
-    bool serves;       /* Some pod, of any template, is serving. */
-    bool done;         /* A pod of the current template serves. */
-    bool given_up;     /* A scale-down removed the slot. It appears vacant, and is never filled. */
+    /* Only a reconciliation sets these two (workload/slot_templates.c). 0 stands for none. */
+    uint64_t pending_template; /* That of its Pending pod, if that may stay. */
+    uint64_t stable_template;  /* What a new pod below a StatefulSet's partition runs. */
+    uint32_t count;   /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
+    uint32_t running; /* Assignments that are not terminating. */
+    bool old;         /* Some pod has an old template. */
+    bool current;     /* Some pod has the current template and is not terminating. */
+    bool started;     /* Some pod, of any template, has started and is not terminating. */
+    bool serves;      /* Some pod, of any template, is serving. */
+    bool done;        /* A pod of the current template serves. */
+    bool given_up;    /* A scale-down removed the slot. It appears vacant, and is never filled. */
     struct slot_outcome outcome;
 };
 
@@ -148,7 +142,7 @@ struct workload_view {
     uint64_t *nodes;
     uint32_t misplaced_count;
     uint32_t misplaced_unavailable_count; /* New pods on such nodes, including Pending ones. */
-    uint32_t old_max; /* If not 0, further vacant slots run the current template. */
+    const struct replica_plan *plan;      /* NULL outside of a reconciliation. */
     /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
      * or `slots_count` if it should have no pod. */
     uint32_t first;
@@ -199,9 +193,9 @@ struct controller {
     bool per_node;
     /* Pods run to completion. A finished slot is remembered and never runs again. */
     bool runs_to_completion;
-    /* Replicas are interchangeable, so a scale-down chooses among them (workload/kept_slots.h). */
+    /* Replicas are interchangeable, so a scale-down chooses among them (workload/scale_down.c). */
     bool chooses_slots;
-    /* The old templates of an unfinished rollout keep their slots (workload/bases.c). */
+    /* Its plan names templates, from which pods are created even after an edit (state/plan.h). */
     bool keeps_templates;
     bool has_no_rollouts; /* A new template applies only to the pods that are created later. */
 
@@ -242,9 +236,6 @@ struct slot_action *controller_actions(const struct controller *controller,
 
 /* ---- Helpers for controllers */
 
-/* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused
- * (rolling_update.c). */
-boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions);
 /* Returns the number of replicas that should be running, which excludes the completed ones. */
 uint32_t replicas_to_run(const struct workload_view *workload);
 /* Returns true if all pods run the current template and are available, and none is surplus. */

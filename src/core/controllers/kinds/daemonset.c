@@ -22,7 +22,7 @@ static void decide_misplaced(const struct workload_view *workload, bool may_surg
 {
     const struct slot_assignments *slot = &workload->slots[workload->slots_count];
     action->surges = may_surge && action->base != 0 && slot->serves &&
-                     (slot->current ? others_are_updated : slot->has_pending);
+                     (slot->current ? others_are_updated : slot->pending_template != 0);
     if (action->surges)
         action->target = workload->spec->template_hash;
     else if (others_are_updated)

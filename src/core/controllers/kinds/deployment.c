@@ -1,14 +1,63 @@
-/* The Deployment controller: identical replicas with rolling updates. */
+/* The Deployment controller: identical replicas with rolling updates. rolling_update.c decides how
+ * many replicas each template gets. Here, every node reads the resulting plan. */
 #include <stdlib.h>
 
 #include "base/compare.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "src/core/controllers/kinds/controller.h"
+#include "src/core/controllers/state/plan.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {
     return spec->replicas;
+}
+
+/* ---- Following the plan */
+
+static struct slot_action planned_action(const struct workload_view *workload, uint32_t ordinal)
+{
+    const struct replica_plan *plan = workload->plan;
+    struct slot_action action = {.restores = true};
+    for (uint32_t i = 0; i < plan->templates_count; i++) {
+        const uint64_t hash = plan->templates[i];
+        if (!plan_has(plan, i, ordinal))
+            continue;
+        if (hash != workload->spec->template_hash && action.base == 0)
+            action.base = hash;
+        else if (action.target == 0)
+            action.target = hash;
+        else
+            action.base = hash;
+    }
+    return action;
+}
+
+static bool has_unplanned_pod(const struct slot_assignments *slot, const struct slot_action *action)
+{
+    return slot->running >
+           slot_count_pods(slot, action->base) + slot_count_pods(slot, action->target);
+}
+
+/* One step of the plan both removes and adds pods, usually on different nodes. The added ones wait
+ * for the removed ones to begin stopping, or under Recreate to be gone. */
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    const struct model_workload *spec = workload->spec;
+    bool is_surge_taken = false, old_pods_remain = false;
+    for (uint32_t i = 0; i < workload->slots_count && workload->plan != NULL; i++)
+        actions[i] = planned_action(workload, i);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        const bool is_unplanned = has_unplanned_pod(slot, &actions[i]);
+        is_surge_taken |= is_unplanned && (slot->running > 1 || actions[i].base != 0);
+        old_pods_remain |= slot->old && (!spec->paused || is_unplanned || slot->running == 0);
+    }
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        actions[i].surges = actions[i].base != 0 && actions[i].target != 0 && !is_surge_taken;
+        actions[i].waits = spec->strategy.recreate && old_pods_remain;
+    }
+    return BOOT_MS_NEVER;
 }
 
 /* ---- Status. No node records when a condition changes, so the times are derived from the pods. */
@@ -118,7 +167,7 @@ const struct controller controller_deployment = {
     .chooses_slots = true,
     .keeps_templates = true,
     .slots = slots,
-    .decide = rolling_decide,
+    .decide = decide,
     .name_pod = name_from_template,
     .status = status,
 };

@@ -11,6 +11,13 @@ static bool runs_once(const struct model_workload *spec)
     return spec->restart_policy == MODEL_RESTART_NEVER;
 }
 
+/* An edit that changes the template restarts the pod. */
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    actions[0] = (struct slot_action){.target = workload->spec->template_hash};
+    return BOOT_MS_NEVER;
+}
+
 static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
@@ -24,6 +31,6 @@ const struct controller controller_pod = {
     .failed_keeps_slot = true,
     .runs_once = runs_once,
     .slots = slots,
-    .decide = rolling_decide,
+    .decide = decide,
     .name_pod = name_pod,
 };

@@ -1,17 +1,17 @@
-/* The StatefulSet controller: pods with stable names (web-0, web-1, ...), numbered by slot. The
- * engine ensures that two pods of one name never run at once (lifecycle/leases.c). This file
- * decides the order:
+/* The StatefulSet controller: pods with stable names (web-0, web-1, ...), numbered by slot. It
+ * follows `updateStatefulSet` in Kubernetes' stateful_set_control.go:
  *
- * - Scaling: a pod starts when all earlier pods serve. The highest surplus pod stops first, once
- *   all wanted pods serve. If it does not serve itself, it also waits for the other surplus pods.
- * - Rollout: from the last slot down to spec.updateStrategy.rollingUpdate.partition, with at most
- *   maxUnavailable (default 1) pods missing. An ordered set scales down first.
+ * 1. Create the missing pods, each once all earlier ones are available.
+ * 2. Stop the surplus pods, highest first, once all replicas are available.
+ * 3. Replace the outdated pods, from the last one down to the partition.
  *
- * A pod that is not serving is replaced however many are missing, so that a new template repairs a
- * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
+ * With the policy Parallel, the first two do not wait. Unlike in Kubernetes, an outdated pod that
+ * is unavailable blocks nothing, so a fixed template repairs the set without manual deletions.
+ *
+ * Every node evaluates this for its own pods. One whose view is late counts more pods as
+ * unavailable or outdated, and waits. Leases keep two pods of one name from running at once. */
 #include "src/core/controllers/kinds/controller.h"
 #include "src/core/controllers/state/assignment_order.h"
-#include "store/hlc.h"
 
 /* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000
@@ -27,159 +27,110 @@ static bool wants(const struct model_workload *spec, uint32_t ordinal)
     return ordinal >= spec->first_ordinal && ordinal < slots(spec);
 }
 
-/* ---- Order */
-
-/* Decides which slots may be filled. Returns true if all replicas are serving. */
-static bool fill(const struct workload_view *workload, struct slot_action *actions)
+static bool is_below_partition(const struct model_workload *spec, uint32_t ordinal)
 {
+    return ordinal - spec->first_ordinal < spec->strategy.partition;
+}
+
+/* ---- Scaling */
+
+/* A new pod has the current template, or below the partition the stable one. Returns true if all
+ * replicas are available. */
+static bool create_missing(const struct workload_view *workload, struct slot_action *actions)
+{
+    const struct model_workload *spec = workload->spec;
     bool all_serve = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        bool wanted = wants(workload->spec, i);
-        if (!wanted || (workload->spec->in_order && !all_serve)) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        const bool wanted = wants(spec, i);
+        if (!wanted || (spec->in_order && !all_serve)) {
             actions[i].waits = true;
             actions[i].idle = wanted ? "waiting for earlier replicas to become Ready"
                                      : "the StatefulSet has no such replica";
         }
-        all_serve = all_serve && (!wanted || workload->slots[i].serves);
+        if (wanted && is_below_partition(spec, i) && slot->kept != NULL) {
+            actions[i].base = 0;
+            actions[i].target = slot->kept->template_hash;
+        } else if (slot->stable_template != 0 && slot->pending_template == 0) {
+            actions[i].target = slot->stable_template;
+        }
+        all_serve = all_serve && (!wanted || slot->serves);
     }
     return all_serve;
 }
 
-/* Returns true if the rollout would then take the only remaining replica, although its surplus
- * pod at `last` does not serve. In Kubernetes, the other surplus pods that were created during the
- * rollout would not serve either, and would block the scale-down (docs/adr/0296). */
-static bool shields_last_replica(const struct workload_view *workload, uint32_t last)
+/* An unavailable surplus pod stops only if it is the first unavailable one. Returns true if the
+ * rollout must wait: a surplus pod is stopping, or shows that the current template fails. */
+static bool stop_surplus(const struct workload_view *workload, bool all_serve,
+                         struct slot_action *actions)
 {
-    const struct model_workload *spec = workload->spec;
-    const struct slot_assignments *failing = &workload->slots[last];
-    if (spec->replicas != 1 || spec->strategy.on_delete || spec->strategy.partition > 0 ||
-        last < spec->first_ordinal || !failing->current ||
-        workload->slots[spec->first_ordinal].done)
-        return false;
-    for (uint32_t i = spec->first_ordinal + 1; i < last; i++) {
-        const struct pod_info *pod = workload->slots[i].kept;
-        if (pod != NULL && pod->template_hash != spec->template_hash &&
-            pod->created_wall_ms > hlc_wall_ms(failing->kept->object_generation))
-            return true;
-    }
-    return false;
-}
-
-/* Returns true if a surplus pod is terminating, is about to, or shows that the rollout fails. */
-static bool scale_down(const struct workload_view *workload, bool all_serve,
-                       struct slot_action *actions)
-{
-    bool in_order = workload->spec->in_order;
+    const bool in_order = workload->spec->in_order;
     bool may_stop = all_serve || !in_order, holds_rollout = false;
-    uint32_t first_unhealthy = 0;
-    while (first_unhealthy < workload->slots_count &&
-           (workload->slots[first_unhealthy].count == 0 || workload->slots[first_unhealthy].serves))
-        first_unhealthy++;
-    for (uint32_t i = workload->slots_count; i > 0; i--) {
-        if (wants(workload->spec, i - 1) || workload->slots[i - 1].count == 0)
+    uint32_t first_unavailable = 0;
+    while (first_unavailable < workload->slots_count &&
+           (workload->slots[first_unavailable].count == 0 ||
+            workload->slots[first_unavailable].serves))
+        first_unavailable++;
+    for (uint32_t i = workload->slots_count; i-- > 0;) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        if (wants(workload->spec, i) || slot->count == 0)
             continue;
-        bool waits = in_order && !workload->slots[i - 1].serves &&
-                     (first_unhealthy != i - 1 || shields_last_replica(workload, i - 1));
-        if (may_stop && !waits)
-            actions[i - 1].stop = "the workload was scaled down";
-        const struct pod_info *pod = workload->slots[i - 1].kept;
-        holds_rollout |=
-            pod == NULL || (may_stop && !waits && !pod->awaited && !pod_info_is_finished(pod));
-        holds_rollout |= may_stop && waits && workload->slots[i - 1].current;
+        if (may_stop && (!in_order || slot->serves || slot->old || i == first_unavailable))
+            actions[i].stop = "the workload was scaled down";
+        holds_rollout |= slot->kept == NULL ||
+                         (may_stop && !slot->kept->awaited && !pod_info_is_finished(slot->kept));
         may_stop = may_stop && !in_order;
     }
-    return holds_rollout;
+    return holds_rollout && in_order;
 }
 
-/* ---- Rollout */
+/* ---- Rolling update */
 
-struct rollout {
-    uint32_t unavailable_max;
-    uint32_t missing;  /* Replicas without a serving pod. */
-    uint32_t starting; /* Replicas whose current-template pod has never served. */
-    /* Replaceable replicas seen so far. `stopping` counts those that are serving, and `renewed` the
-     * others. */
-    uint32_t stopping;
-    uint32_t renewed;
-    uint32_t outdated; /* All replicas seen so far that have yet to be updated. */
-    bool awaits_scale_down;
-};
-
-/* A new pod keeps its turn, unless it is stalled while too many replicas are missing. That follows
- * a failed repair, a scale-up or a change of the strategy. */
-static bool loses_turn(const struct rollout *rollout, const struct slot_assignments *slot)
-{
-    return slot->is_stalled && slot->base_template != 0 &&
-           rollout->missing > rollout->unavailable_max;
-}
-
-static bool keeps_turn(const struct rollout *rollout, const struct slot_assignments *slot)
-{
-    return slot->current && !loses_turn(rollout, slot);
-}
-
-static struct rollout rollout_of(const struct workload_view *workload)
-{
-    uint64_t max = model_int_or_percent_resolve(workload->spec->strategy.unavailable,
-                                                workload->spec->replicas, false);
-    struct rollout rollout = {.unavailable_max = max > 0 ? (uint32_t)max : 1};
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        rollout.missing += wants(workload->spec, i) && !workload->slots[i].serves;
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_assignments *slot = &workload->slots[i];
-        if (!wants(workload->spec, i))
-            continue;
-        rollout.starting += slot->base_template == workload->spec->template_hash
-                                ? !slot->base_has_served
-                                : keeps_turn(&rollout, slot);
-    }
-    return rollout;
-}
-
-/* Returns true if a replica that does not serve competes for the current template. In an ordered
- * set, a broken pod would block all later replicas, so it goes first only as a repair. */
-static bool may_renew(const struct workload_view *workload, const struct slot_assignments *slot,
-                      const struct rollout *rollout, bool waits)
-{
-    if (waits)
-        return slot->next_template == workload->spec->template_hash;
-    return !workload->spec->in_order || slot->base_fails ||
-           rollout->outdated < rollout->unavailable_max;
-}
-
-/* Decides what a replica runs unless it keeps its turn. */
-static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
-                    struct slot_action *action)
+static bool is_outdated(const struct workload_view *workload, uint32_t ordinal)
 {
     const struct slot_assignments *slot = &workload->slots[ordinal];
-    const uint64_t current = workload->spec->template_hash, base = slot->base_template;
-    if (ordinal - workload->spec->first_ordinal < workload->spec->strategy.partition) {
-        if (slot->kept != NULL || base != 0)
-            action->target =
-                slot->kept != NULL && !loses_turn(rollout, slot) ? slot->kept->template_hash : base;
-        action->base = 0;
-        return;
+    const uint64_t pending = slot->pending_template;
+    return slot->kept != NULL ? !slot->current
+                              : pending != 0 && pending != workload->spec->template_hash;
+}
+
+/* An available pod is replaced while fewer than maxUnavailable replicas are unavailable. An
+ * unavailable one is replaced while fewer than that many new pods have yet to become available, so
+ * a broken template does not spread to every pod that fails a probe. */
+static void replace_outdated(const struct workload_view *workload, bool awaits_scale_down,
+                             struct slot_action *actions)
+{
+    const struct model_workload *spec = workload->spec;
+    const uint64_t resolved =
+        model_int_or_percent_resolve(spec->strategy.unavailable, spec->replicas, false);
+    const uint64_t max_unavailable = resolved > 0 ? resolved : 1;
+    uint32_t unavailable = 0, starting = 0;
+    for (uint32_t i = spec->first_ordinal; i < slots(spec) && i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        unavailable += !slot->serves;
+        starting += !slot->serves && !is_outdated(workload, i) && !is_below_partition(spec, i) &&
+                    (slot->current || !actions[i].waits);
     }
-    bool has_turn = base == 0 || base == current;
-    if (!has_turn && slot->serves)
-        has_turn = !rollout->awaits_scale_down &&
-                   rollout->missing + rollout->stopping++ < rollout->unavailable_max;
-    else if (!has_turn && !slot->lacks_repair && may_renew(workload, slot, rollout, action->waits))
-        has_turn = rollout->starting + rollout->renewed++ < rollout->unavailable_max;
-    rollout->outdated += base != current && base != 0;
-    action->target = has_turn ? current : 0;
-    action->base = has_turn ? 0 : base;
-    action->restores = true;
+    for (uint32_t i = workload->slots_count; i-- > 0;) {
+        if (!wants(spec, i) || is_below_partition(spec, i))
+            continue;
+        const bool has_turn =
+            !is_outdated(workload, i) ||
+            (workload->slots[i].serves ? !awaits_scale_down && unavailable++ < max_unavailable
+                                       : !actions[i].waits && starting++ < max_unavailable);
+        if (has_turn) {
+            actions[i].base = 0;
+            actions[i].target = spec->template_hash;
+        }
+    }
 }
 
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    struct rollout rollout = rollout_of(workload);
-    rollout.awaits_scale_down =
-        scale_down(workload, fill(workload, actions), actions) && workload->spec->in_order;
-    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--)
-        if (wants(workload->spec, i - 1) && !keeps_turn(&rollout, &workload->slots[i - 1]))
-            advance(workload, i - 1, &rollout, &actions[i - 1]);
+    const bool all_serve = create_missing(workload, actions);
+    const bool awaits_scale_down = stop_surplus(workload, all_serve, actions);
+    if (!workload->spec->strategy.on_delete)
+        replace_outdated(workload, awaits_scale_down, actions);
     return BOOT_MS_NEVER;
 }
 

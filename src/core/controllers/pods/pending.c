@@ -196,7 +196,7 @@ void pending_reconcile(const struct reconcile_context *ctx, struct control_workl
 {
     const bool has_pods = pending_from(ctx->control, workload->uid, 0) != NULL;
     workload->settled = workload->settled && !has_pods; /* The coordinator may change. */
-    if (workload->controller->standalone || !ctx->view->may_heal || workload->scaling.waits ||
+    if (workload->controller->standalone || !ctx->view->may_heal ||
         (!has_pods && workload->vacancies_count == 0))
         return;
     struct pending_pass pass = {ctx, workload, slots, actions,

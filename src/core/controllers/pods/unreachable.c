@@ -55,12 +55,15 @@ static void stop_deleted(const struct reconcile_context *ctx,
 
 /* ---- Pods that wait for their node */
 
-static bool is_replaced(const struct store *store, const struct wire_slot slot)
+/* Only pods of `template_hash` count, unless that is 0. */
+static bool is_replaced(const struct store *store, const struct wire_slot slot,
+                        uint64_t template_hash)
 {
     STORE_BRIEFS_FOREACH (other, store, .slot = &slot)
         if (!other->awaited && other->state != WIRE_ASSIGNMENT_STATE_INTENT &&
             other->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            other->state != WIRE_ASSIGNMENT_STATE_FAILED)
+            other->state != WIRE_ASSIGNMENT_STATE_FAILED &&
+            (template_hash == 0 || other->template_hash == template_hash))
             return true;
     return false;
 }
@@ -91,8 +94,10 @@ static bool is_wanted(const struct control_view *view, const struct control_work
 {
     const struct controller *controller = workload->controller;
     const struct model_workload *spec = workload->spec;
+    const bool is_planned = workload_plans_pod(workload, pod->ordinal, pod->template_hash);
     if (workload->deleted || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        is_replaced(view->store, workload_slot(workload, pod->ordinal)) ||
+        is_replaced(view->store, workload_slot(workload, pod->ordinal),
+                    is_planned ? pod->template_hash : 0) ||
         is_run_over(view, workload, pod) ||
         unreachable_was_deleted(view->store, workload, pod->ordinal, pod->pod_uid))
         return false;
@@ -100,7 +105,7 @@ static bool is_wanted(const struct control_view *view, const struct control_work
         return true;
     const bool is_rolled = pod->template_hash != workload->template_hash &&
                            !controller->has_stable_names && !spec->strategy.recreate &&
-                           !spec->paused;
+                           !spec->paused && !is_planned;
     return !is_rolled && workload_has_slot(workload, pod->ordinal) &&
            controller_wants(controller, spec, pod->ordinal) &&
            (workload->once.applies || !has_volume_moved(view, spec, pod));
@@ -149,7 +154,7 @@ static bool is_relieved(const struct store *store, const struct control_workload
 {
     const struct wire_slot slot = workload_slot(workload, ordinal);
     if (workload->on_silence != SILENCE_START_SPARE)
-        return is_replaced(store, slot);
+        return is_replaced(store, slot, 0);
     STORE_BRIEFS_FOREACH (other, store, .slot = &slot)
         if (other->ready)
             return true;

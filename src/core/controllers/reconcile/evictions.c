@@ -10,6 +10,7 @@
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/replication.h"
@@ -67,10 +68,15 @@ static int64_t move_budget(const struct control_workload *workload,
     model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                            &unavailable);
     int64_t budget = (int64_t)max_u64(unavailable, 1);
+    bool is_rolling = false;
     for (uint32_t i = 0; i < workload->slots_count; i++)
-        budget -= !slots[i].serves && actions[i].idle == NULL &&
-                  (actions[i].base != 0 || actions[i].target == slots[i].base_template ||
-                   slots[i].base_template == 0);
+        is_rolling |= slots[i].old && workload->controller->keeps_templates;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_history last = slot_history(workload, i);
+        const bool is_taken = is_rolling && actions[i].base == 0 &&
+                              !(last.template_hash == actions[i].target && last.has_served);
+        budget -= !slots[i].serves && actions[i].idle == NULL && !is_taken;
+    }
     return budget;
 }
 

@@ -11,6 +11,7 @@
 #include "src/core/controllers/pods/quota_wait.h"
 #include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/rollouts/planner.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/members.h"
@@ -29,8 +30,7 @@ static void stop_unwanted(const struct reconcile_context *ctx,
     WORKLOAD_PODS_FOREACH (pod, workload) {
         if (workload->deleted)
             pod_stop(ctx, pod, "the workload was deleted");
-        else if (workload->spec_valid && !workload->scaling.waits &&
-                 !workload_has_slot(workload, pod->ordinal))
+        else if (workload->spec_valid && !workload_has_slot(workload, pod->ordinal))
             pod_stop(ctx, pod,
                      workload->spec->terminating ? "the workload was deleted"
                                                  : "the workload was scaled down");
@@ -153,26 +153,29 @@ static void withdraw_daemon(const struct reconcile_context *ctx, const struct mo
 
 /* Returns the controller's actions, without those that have to wait. Free them with `mem_free`. */
 static struct slot_action *decide(const struct reconcile_context *ctx,
-                                  struct control_workload *workload, struct workload_view *view)
+                                  struct control_workload *workload, struct workload_view *view,
+                                  const struct effective_plan *effective)
 {
     boot_ms_t next_boot_ms;
-    bases_update(ctx, workload, view);
+    view->plan = &effective->plan;
+    slots_show_templates(ctx, workload, view);
     struct slot_action *actions = controller_actions(workload->controller, view, &next_boot_ms);
-    bases_note_actions(ctx, workload, view, actions);
+    slots_note_history(workload, view, actions);
     workload_schedule(ctx->control, workload, next_boot_ms);
     if (view->first == view->slots_count && view->nodes != NULL)
         withdraw_daemon(ctx, view->spec, &actions[view->first]);
     if (workload->once.applies)
         once_restrict_actions(ctx, workload, view->slots, actions);
+    /* A pod that is missing may be one that a scale-down has stopped, whose plan is on its way. */
+    const bool awaits_scale_down =
+        effective->plan.replicas > effective->replicas && view->pods.active >= view->spec->replicas;
     const bool waits =
-        workload->hold != MODEL_HOLD_NONE || workload->has_ended ||
+        awaits_scale_down || workload->hold != MODEL_HOLD_NONE || workload->has_ended ||
         workload_awaits_predecessor(ctx, workload) ||
         !workload_has_reached(ctx, workload, wait_end_of_unseen(ctx->view, workload));
     for (uint32_t i = 0; i < view->slots_count; i++) {
-        /* The limits of a rollout apply to the slots that are kept, which are not known yet. */
-        const bool holds = workload->scaling.waits && view->slots[i].count > 0;
-        actions[i].waits |= waits || holds;
-        actions[i].keeps_pods |= holds && !view->slots[i].done;
+        actions[i].waits |= waits;
+        actions[i].keeps_pods |= effective->is_ahead;
     }
     admission_restrict(ctx, workload, view->slots + view->first, actions + view->first);
     return actions;
@@ -193,7 +196,8 @@ static void note_healing(const struct reconcile_context *ctx, struct control_wor
 static bool is_settled(const struct control_workload *workload,
                        const struct slot_assignments *assignments)
 {
-    if (workload->controller->per_node || workload->scaling.needs_choice || workload->awaits_node)
+    if (workload->controller->per_node || workload->overdue.since_boot_ms != 0 ||
+        workload->awaits_node)
         return false;
     if (workload->is_gang && run_is_finished(workload))
         return true; /* Its finished pods hold no slots. */
@@ -238,7 +242,8 @@ static void note_steady(const struct reconcile_context *ctx, struct control_work
     workload->ready_count = view->pods.ready;
 }
 
-static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload)
+static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload,
+                            struct effective_plan *effective)
 {
     struct workload_view view;
     bool per_node = workload->controller->per_node;
@@ -264,7 +269,10 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     candidates_auto_t candidates = {.found = false};
     pods_check_affinity(ctx, workload, &view, &candidates);
     schedule_progress_update(ctx, workload, &view);
-    MEM_AUTO struct slot_action *all_actions = decide(ctx, workload, &view);
+    if (workload->controller->chooses_slots && workload->controller->keeps_templates)
+        plan_keep_updated(effective, &view);
+    planner_run(ctx, workload, &view, effective);
+    MEM_AUTO struct slot_action *all_actions = decide(ctx, workload, &view, effective);
     const struct slot_action *actions = all_actions + view.first;
     demand_update(ctx, workload, slots, actions);
     queue_update(ctx, workload, &view, &candidates);
@@ -322,14 +330,12 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     workload_refresh(ctx, workload);
     autoscaler_follow_model(ctx, workload);
     affinity_refresh(ctx, workload);
-    retention_load_stable(ctx->view->store, workload);
     note_healing(ctx, workload);
     mirrors_reconcile(ctx, workload);
     bool has_slots = !workload->is_mirror && !workload->orphans;
-    if (has_slots && workload->spec_valid) {
-        workload_update_slot_count(ctx, workload);
-        scale_down_choose(ctx, workload);
-    }
+    effective_plan_auto_t effective = {.replicas = 0};
+    if (has_slots && workload->spec_valid)
+        effective = workload_update_slots(ctx, workload);
     unreachable_reconcile(ctx, workload);
     if (has_slots)
         stop_unwanted(ctx, workload);
@@ -337,7 +343,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     failed_pods_clean_up(ctx, workload);
     readiness_reconcile(ctx, workload);
     if (!workload->deleted && workload->spec_valid && has_slots) {
-        reconcile_slots(ctx, workload);
+        reconcile_slots(ctx, workload, &effective);
         admission_sweep(ctx, workload);
     } else {
         queue_leave(ctx, workload);

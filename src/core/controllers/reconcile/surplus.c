@@ -13,8 +13,6 @@
 /* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
  * the client that made them can still read and update the running pod. */
 #define EDIT_DELAY_MS 1000
-/* A new pod that exceeds maxSurge stays this long, because this node's view may only be late. */
-#define EXCESS_DELAY_MS 5000
 /* How long a replacement looks for other capacity before a failing old pod makes room for it. */
 #define MAKE_ROOM_MS 1000
 /* Retry delay if an adopted Pod cannot be deleted, such as when this node's clock is ahead. */
@@ -165,10 +163,7 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (pod->unwanted_boot_ms == 0)
         pod->unwanted_boot_ms = now_boot_ms;
-    if (own->template_hash == workload->template_hash)
-        return workload_has_reached(
-            ctx, workload, pod->unwanted_boot_ms + stretched_ms(ctx->view, EXCESS_DELAY_MS));
-    if (pod->state == POD_ASSIGNED)
+    if (own->template_hash == workload->template_hash || pod->state == POD_ASSIGNED)
         return true;
     if (check->slot->serves && check->slot->kept != own)
         return pod_info_is_confirmed(ctx->view, check->slot->kept);

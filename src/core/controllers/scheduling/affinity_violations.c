@@ -53,11 +53,14 @@ static bool is_older(const struct pod_info *a, const struct pod_info *b)
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) < 0;
 }
 
-static bool is_of_slot(const struct check *check, const struct wire_assignment *assignment)
+/* Returns true if the assignment is the same replica as the local pod, on its way to another node.
+ */
+static bool is_same_replica(const struct check *check, const struct wire_assignment *assignment)
 {
     const struct wire_assignment *own =
         store_assignment(check->ctx->view->store, check->own->node, check->own->pod_uid);
     return own == NULL || (own->slot.ordinal == assignment->slot.ordinal &&
+                           own->template_hash == assignment->template_hash &&
                            memcmp(own->slot.workload_uid, assignment->slot.workload_uid, 16) == 0);
 }
 
@@ -81,7 +84,7 @@ static bool takes_precedence(const struct check *check, const struct affinity_ma
     const struct wire_assignment *assignment =
         store_assignment(view->store, other->node, other->pod_uid);
     if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        is_of_slot(check, assignment) ||
+        is_same_replica(check, assignment) ||
         assignment->labels_hash != node_labels_hash(view->members[match->member].record))
         return false;
     /* A pod that a rollout is about to replace is not worth joining. */

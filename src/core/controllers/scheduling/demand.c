@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workload/workload.h"
@@ -152,20 +153,15 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
     mem_free(workload->vacancies);
     workload->vacancies = list.items;
     workload->vacancies_count = (uint32_t)list.count;
-    workload->base_lost_boot_ms = 0;
+    /* An old pod that has worked gets room before one of a template that may be broken. */
+    workload->restores_first = false;
     for (size_t i = 0; i < list.count; i++) {
         const struct vacancy *vacancy = &list.items[i];
-        const struct instant now = ctx->view->now;
-        /* A later edit may be the repair, so it does not wait. */
-        const bool is_lost =
+        const struct slot_history last = slot_history(workload, vacancy->ordinal);
+        workload->restores_first |=
             vacancy->is_base && vacancy_is_due(vacancy) &&
-            workload->written_wall_ms + (now.boot_ms - vacancy->since_boot_ms) < now.wall_ms &&
-            slots[vacancy->ordinal].base_has_served &&
-            slots[vacancy->ordinal].base_template == vacancy->template_hash &&
-            workload->slots[vacancy->ordinal].was_assigned;
-        if (is_lost || (slots[vacancy->ordinal].spared_template != 0 && vacancy_is_due(vacancy)))
-            workload->base_lost_boot_ms =
-                max_u64(workload->base_lost_boot_ms, vacancy->since_boot_ms);
+            (slots[vacancy->ordinal].pending_template != 0 ||
+             (last.template_hash == vacancy->template_hash && last.has_served));
     }
     workload->has_rivals |= list.has_new;
     if (list.has_new)

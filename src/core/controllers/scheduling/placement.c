@@ -9,18 +9,12 @@
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
-#include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
 #define REPLACEMENT_SPAN_MS 3000
-/* How long an old pod of a rollout is missing before it is replaced. The update that allowed it to
- * stop may arrive after the one that reports its end. */
-#define RESTORE_DELAY_MS 2000
-/* How long a pod that leaves the queue waits for one of a higher priority that it would repel. */
-#define PRECEDENCE_MS 2000
 
 /* A node whose turn to fill a slot is more than this many turns away does not compute its exact
  * rank yet. By then (5 s), another node has nearly always filled the slot. */
@@ -34,27 +28,13 @@ static bool is_first_pod(const struct control_workload *workload, const struct v
            !workload->slots[vacancy->ordinal].was_assigned;
 }
 
-/* Returns the time until which the workload's lost old pods go first, or 0 if it has none. */
-static boot_ms_t restore_end(const struct control_view *view,
-                             const struct control_workload *workload)
-{
-    const boot_ms_t lost_boot_ms = workload->base_lost_boot_ms;
-    return lost_boot_ms != 0 ? lost_boot_ms + stretched_ms(view, 2 * RESTORE_DELAY_MS) : 0;
-}
-
 /* Returns when the vacancy may be filled at the earliest. */
 static boot_ms_t open_time(const struct control_view *view, const struct control_workload *workload,
                            const struct vacancy *vacancy)
 {
-    if (vacancy->is_base)
-        return vacancy->since_boot_ms + stretched_ms(view, RESTORE_DELAY_MS);
-    boot_ms_t boot_ms = vacancy->since_boot_ms;
-    /* Lost old pods go first, or a template that may be broken would take their room. */
-    if (slot_history(workload, vacancy->ordinal).template_hash != vacancy->template_hash)
-        boot_ms = max_u64(boot_ms, restore_end(view, workload));
     return vacancy->template_hash == workload->template_hash
-               ? max_u64(boot_ms, deaths_pause_end(workload, view->now.boot_ms))
-               : boot_ms;
+               ? max_u64(vacancy->since_boot_ms, deaths_pause_end(workload, view->now.boot_ms))
+               : vacancy->since_boot_ms;
 }
 
 /* Returns when a vacancy that has never waited is left to the nodes of its preference list. */
@@ -218,7 +198,9 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
 static void preempt_first(const struct reconcile_context *ctx, struct control_workload *workload,
                           struct candidates *candidates, bool is_current)
 {
-    const bool slots_differ = workload->has_own_data || admission_is_required(workload);
+    const bool slots_differ =
+        (workload->controller->has_stable_names && workload->spec->persists_data) ||
+        admission_is_required(workload);
     uint64_t tried_hash = 0;
     for (uint32_t i = 0, tries = 0; i < workload->vacancies_count && tries < PREEMPTORS_MAX; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
@@ -255,66 +237,14 @@ static bool awaits_rivals(const struct reconcile_context *ctx, struct control_wo
     return false;
 }
 
-/* Returns when the pods that have left the queue should have their nodes, or 0 if there are none.
- */
-static boot_ms_t dequeue_end(const struct control_view *view,
-                             const struct control_workload *workload)
-{
-    boot_ms_t boot_ms = BOOT_MS_NEVER;
-    for (uint32_t i = 0; i < workload->vacancies_count; i++)
-        if (workload->vacancies[i].placed_boot_ms != 0)
-            boot_ms = min_u64(boot_ms, workload->vacancies[i].placed_boot_ms);
-    return boot_ms != BOOT_MS_NEVER ? boot_ms + stretched_ms(view, PRECEDENCE_MS) : 0;
-}
-
-/* Returns true while this workload's pods could repel those of a higher priority that are about to
- * be placed: lost old pods, and pods that got room together with its own. The queue orders pods
- * only by their resources. */
-static bool awaits_repelled(const struct reconcile_context *ctx, struct control_workload *workload)
-{
-    const struct control_view *view = ctx->view;
-    if (workload->vacancies_count == 0 || !affinity_applies(ctx->control, view, workload))
-        return false;
-    const boot_ms_t own_boot_ms = dequeue_end(view, workload);
-    for (struct control_workload *other = unfinished_from(ctx->control, ""); other != NULL;
-         other = unfinished_after(other)) {
-        const struct pod_profile *old = profile_find(other, other->stable.template_hash, 0);
-        boot_ms_t end_boot_ms = 0;
-        if ((old != NULL ? old->priority : other->priority) > workload->priority)
-            end_boot_ms = restore_end(view, other);
-        if (other->priority > workload->priority && own_boot_ms > view->now.boot_ms)
-            end_boot_ms = max_u64(end_boot_ms, min_u64(own_boot_ms, dequeue_end(view, other)));
-        if (other != workload && end_boot_ms > view->now.boot_ms &&
-            (affinity_may_select(view, other, workload, true) ||
-             affinity_may_select(view, workload, other, true)))
-            return !workload_has_reached(ctx, workload, end_boot_ms);
-    }
-    return false;
-}
-
-/* Returns true while a Pending pod that has outlasted an edit is about to be placed. Newer pods
- * could repel it. */
-static bool awaits_spared(const struct reconcile_context *ctx, struct control_workload *workload,
-                          const struct slot_assignments *slots)
-{
-    boot_ms_t boot_ms = 0;
-    for (uint32_t i = 0; i < workload->vacancies_count; i++)
-        if (slots[workload->vacancies[i].ordinal].spared_template != 0)
-            boot_ms = max_u64(boot_ms, workload->vacancies[i].placed_boot_ms);
-    return boot_ms != 0 &&
-           !workload_has_reached(ctx, workload,
-                                 boot_ms + stretched_ms(ctx->view, 2 * RESTORE_DELAY_MS));
-}
-
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {
-    if (ctx->view->leaving || awaits_rivals(ctx, workload) || awaits_repelled(ctx, workload))
+    if (ctx->view->leaving || awaits_rivals(ctx, workload))
         return;
-    const bool only_bases = awaits_spared(ctx, workload, slots);
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];
-        vacancy->is_proposed_here = !only_bases && vacancy->since_boot_ms != BOOT_MS_NEVER &&
+        vacancy->is_proposed_here = vacancy->since_boot_ms != BOOT_MS_NEVER &&
                                     is_proposer(ctx, workload, &slots[vacancy->ordinal], vacancy);
     }
     offers_send(ctx, workload, candidates);
@@ -327,7 +257,7 @@ void placement_run(const struct reconcile_context *ctx, struct control_workload 
         const uint32_t i = (first + n) % workload->vacancies_count;
         const struct vacancy *vacancy = &workload->vacancies[i];
         if (!vacancy_is_due(vacancy) || vacancy->is_proposed_here ||
-            vacancy->room_boot_ms == BOOT_MS_NEVER || (only_bases && !vacancy->is_base))
+            vacancy->room_boot_ms == BOOT_MS_NEVER)
             continue;
         if (workload_must_pause(ctx, workload, run_bytes)) {
             workload->next_healed = (uint16_t)i;

@@ -340,8 +340,8 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
     if (own.running_count < view->pods.active - view->adopted.pods.active)
         charge_old_pods(ctx->view->store, workload);
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
-    add_vacancies(&pass, workload->base_lost_boot_ms != 0);
-    add_vacancies(&pass, workload->base_lost_boot_ms == 0);
+    add_vacancies(&pass, workload->restores_first);
+    add_vacancies(&pass, !workload->restores_first);
     place_account_commit(&workload->account);
     take_outcomes(&pass);
     if (workload->is_gang && pass.count > 0 && order[pass.count - 1]->room_boot_ms == BOOT_MS_NEVER)

@@ -131,10 +131,6 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
 void rejection_move(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct candidates *candidates, const struct slot_assignments *slot);
 
-/* ---- scale_down.c */
-/* Records which slots the workload keeps, if that is needed and it is this node's turn. */
-void scale_down_choose(const struct reconcile_context *ctx, struct control_workload *workload);
-
 /* The successor of rank r takes over a vacant slot after r times this delay. */
 #define SUCCESSOR_STEP_MS 300
 /* Extra delay for a successor that runs more of the workload's replicas than the first successor.

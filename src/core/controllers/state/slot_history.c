@@ -1,7 +1,8 @@
-/* Stores the base of each slot. Nearly all slots share one, so it is stored once and slots refer to
- * it by number. This saves 1.5 MiB of the 25 MiB budget at 100,000 slots (proto/state.md 8).
- * Unreferenced entries are dropped when the list is full. The base of a slot that ran on this node
- * stays on disk, so that a stuck rollout survives a shutdown of all nodes (docs/adr/0027). */
+/* Stores the template of each slot's last pod. Admission needs it to replace that pod while a
+ * webhook is down. Nearly all slots share one entry, so they refer to it by number. This saves 1.5
+ * MiB of the 25 MiB budget at 100,000 slots (proto/state.md 8). Unreferenced entries are dropped
+ * when the list is full. The history of a slot that ran on this node stays on disk (docs/adr/0027).
+ */
 #include <string.h>
 
 #include "base/assert.h"
@@ -54,9 +55,7 @@ static void compact(struct control_workload *workload)
 static bool is_same_history(struct slot_history a, struct slot_history b)
 {
     return a.generation == b.generation && a.template_hash == b.template_hash &&
-           a.next_hash == b.next_hash && a.has_record == b.has_record &&
-           a.has_served == b.has_served && a.keeps_next == b.keeps_next &&
-           a.failures_count == b.failures_count;
+           a.has_record == b.has_record && a.has_served == b.has_served;
 }
 
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
@@ -80,13 +79,15 @@ void slot_set_history(struct control_workload *workload, uint32_t ordinal,
 bool slot_uses_template(const struct control *control, const struct control_workload *workload,
                         uint32_t ordinal, uint64_t template_hash)
 {
-    const struct slot_history base = slot_history(workload, ordinal);
     for (struct pending_pod *pod = pending_from(control, workload->uid, ordinal);
          pod != NULL && pod->mirror.slot == ordinal; pod = pending_after(pod))
         if (pod->mirror.template_hash == template_hash && pod->started_node == 0)
             return true;
-    return template_hash == workload->template_hash || template_hash == base.template_hash ||
-           template_hash == base.next_hash;
+    return template_hash == workload->template_hash ||
+           template_hash == slot_history(workload, ordinal).template_hash ||
+           workload_plans_pod(workload, ordinal, template_hash) ||
+           (workload->recorded != NULL &&
+            template_hash == workload->recorded->plan.stable_template);
 }
 
 void history_note(struct control_workload *workload, const struct wire_assignment *assignment)
@@ -95,11 +96,12 @@ void history_note(struct control_workload *workload, const struct wire_assignmen
     if (ordinal >= SLOTS_MAX)
         return;
     workload_allocate_slots(workload, ordinal + 1);
-    const struct slot_history base = slot_history(workload, ordinal);
-    const bool is_newer = assignment->object_generation > base.generation;
-    const bool is_better =
-        workload->has_own_data ? is_newer : assignment->ready && (is_newer || !base.has_served);
-    if (base.template_hash == 0 || is_better)
+    const struct slot_history last = slot_history(workload, ordinal);
+    const bool is_newer = assignment->object_generation > last.generation;
+    const bool is_better = workload->controller->has_stable_names
+                               ? is_newer
+                               : assignment->ready && (is_newer || !last.has_served);
+    if (last.template_hash == 0 || is_better)
         slot_set_history(workload, ordinal,
                          (struct slot_history){.generation = assignment->object_generation,
                                                .template_hash = assignment->template_hash,
@@ -111,7 +113,8 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
                      const struct wire_assignment *assignment)
 {
     uint32_t ordinal = assignment->slot.ordinal;
-    if (workload->has_own_data) /* The pod may have ended before a reconciliation saw it. */
+    if (workload->controller
+            ->has_stable_names) /* The pod may have ended before a reconciliation saw it. */
         history_note(workload, assignment);
     if (workload->deleted || ordinal >= workload->slots_allocated_count ||
         slot_history(workload, ordinal).template_hash == 0)

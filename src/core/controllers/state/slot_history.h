@@ -8,14 +8,13 @@
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history);
-/* Returns true if the template is the current one, or one that the slot or its Pending pod keeps.
- */
+/* Returns true if the template is the current one, or the slot may still get a pod of it. */
 bool slot_uses_template(const struct control *control, const struct control_workload *workload,
                         uint32_t ordinal, uint64_t template_hash);
-/* Takes the version of a stored assignment as its slot's base, unless the slot has a better one.
+/* Takes the version of a stored assignment as its slot's history, unless the slot has a better one.
  * The slot may have been scaled away. */
 void history_note(struct control_workload *workload, const struct wire_assignment *assignment);
-/* Persists the slot's base. Call this before releasing the local assignment. */
+/* Persists the slot's history. Call this before releasing the local assignment. */
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment);
 /* Deletes the slot history of a deleted workload. */

@@ -1,7 +1,6 @@
 /* Looks up the pods that a workload lacks. scheduling/demand.c lists them. */
 #include "src/core/controllers/state/vacancies.h"
 #include "base/bisect.h"
-#include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
 
 const struct vacancy *vacancy_find(const struct control_workload *workload, uint32_t ordinal,
@@ -18,8 +17,6 @@ const struct vacancy *vacancy_find(const struct control_workload *workload, uint
 struct wire_slot vacancy_decline_key(const struct control_workload *workload, uint32_t ordinal,
                                      uint64_t template_hash)
 {
-    const bool is_base = template_hash != workload->template_hash &&
-                         (ordinal >= workload->slots_count ||
-                          template_hash != slot_history(workload, ordinal).next_hash);
-    return workload_slot(workload, is_base ? SLOTS_MAX + ordinal : ordinal);
+    const bool is_old = template_hash != workload->template_hash;
+    return workload_slot(workload, is_old ? SLOTS_MAX + ordinal : ordinal);
 }

@@ -4,6 +4,7 @@
 
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/pods/run_once.h"
+#include "src/core/controllers/state/plan.h"
 #include "src/core/controllers/state/silence.h"
 #include "src/core/controllers/templates/profiles.h"
 #include "src/core/controllers/workload/adopted.h"
@@ -17,29 +18,19 @@
 
 /* Per-slot state. Kept at 4 bytes, because there may be 100,000 slots. */
 struct control_slot {
-    uint16_t history; /* The slot's base; see `slot_history`. */
+    uint16_t history; /* See `slot_history`. */
     bool was_assigned : 1;
     bool is_empty_since_edit : 1; /* It has had no pod since the template changed. */
     bool history_persisted : 1;   /* The history entry is persisted. */
     bool given_up : 1;            /* A scale-down removed this slot, and kept a higher one. */
 };
 
-/* A slot's base: the last template that served there, or else the first that it ran. */
+/* The last pod that a slot had. While a rollout gives it two, this is the older one. */
 struct slot_history {
     uint64_t generation;    /* The workload's generation; 0 if unknown. */
-    uint64_t template_hash; /* 0 if the slot has no base. */
-    uint64_t next_hash;     /* The template that is replacing it, which a pause keeps; or 0. */
+    uint64_t template_hash; /* 0 if the slot has had no pod. */
     bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
-    bool has_served;
-    bool keeps_next;        /* The base has failed, so the slot wants `next_hash` as a repair. */
-    uint8_t failures_count; /* How often it has failed since the slot last served; at most 2. */
-};
-
-/* How a rollout divided a Deployment's pods at the last reconciliation. */
-struct proportion {
-    uint32_t replicas, old_count, new_count;
-    uint32_t old_max; /* The old templates' share after a scale-up. */
-    boot_ms_t until_boot_ms;
+    bool has_served;        /* A pod of this template has been available in the slot. */
 };
 
 /* A pod that a slot lacks. */
@@ -90,14 +81,17 @@ struct respread {
     uint32_t pods_count, attempts_count;
 };
 
-/* See workload/kept_slots.h. */
-struct scaling {
-    uint32_t count, kept_count; /* How many slots the workload should have, and has. */
-    uint64_t hlc;               /* The version that `count` comes from. */
-    uint64_t chooser;           /* The node that wrote that version; 0 if it must not choose. */
-    bool needs_choice;          /* The recorded slots are missing or outdated. */
-    bool waits;                 /* No pod may stop or be replaced until they are recorded. */
-    boot_ms_t since_boot_ms;    /* When this node began to wait. */
+/* The most advanced plan that this node has read (workload/plans.c). */
+struct recorded_plan {
+    struct replica_plan plan;
+    struct wire_version written; /* The version of its record. */
+};
+
+/* A step of the plan that needs a successor, which no node has recorded yet (rollouts/planner.c).
+ */
+struct overdue_step {
+    uint64_t step;
+    boot_ms_t since_boot_ms; /* 0 if the plan is up to date. */
 };
 
 struct pod_size {
@@ -167,16 +161,14 @@ struct control_workload {
     struct control_run *run; /* NULL except for run-to-completion workloads. */
     struct control_slot *slots;
     uint32_t slots_count; /* Includes the slots that were given up; see `workload_has_slot`. */
-    struct scaling scaling;
+    struct recorded_plan *recorded; /* NULL if the workload has never needed a plan. */
+    struct overdue_step overdue;
     /* For a per-node workload, the number of nodes at the last reconciliation. */
     uint32_t nodes_count;
     uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
     struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
     uint32_t vacancies_count;
-    bool was_edited;            /* This agent has seen it with another template. */
-    bool is_rolling;            /* A slot has had an old base since `stable` was set. */
-    bool was_empty;             /* It had no replicas at the last reconciliation. */
-    struct slot_history stable; /* The last template whose rollout finished; zeroed if unknown. */
+    bool restores_first; /* Its vacancies of old templates precede its others in the queue. */
     struct slot_history *histories;
     uint32_t histories_count, histories_capacity;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
@@ -189,10 +181,7 @@ struct control_workload {
     struct pod_size settled_size;          /* Of the last template that filled all slots. */
     struct place_account *account;         /* NULL unless it runs pods or has some in the queue. */
     LIST_ENTRY(control_workload) awaiting; /* Links `control.awaiting` while `is_awaiting`. */
-    boot_ms_t base_lost_boot_ms; /* When the latest vacancy of a working old pod opened, or 0. */
-    struct proportion proportion;
-    struct old_template *old_templates; /* A list; see templates/retention.h. */
-    boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
+    struct old_template *old_templates;    /* A list; see templates/retention.h. */
     struct control_deaths deaths;
     struct respread respread;
     struct yielding yielding;
@@ -205,7 +194,6 @@ struct control_workload {
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
     bool is_gang;
-    bool has_own_data; /* Each slot has volumes, which a new template may convert when it starts. */
     bool runs_parallel;       /* The Job's pods share `cron_lease`. */
     bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
     enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */
@@ -227,6 +215,22 @@ struct control_workload {
 static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
 {
     return ordinal < workload->slots_count && !workload->slots[ordinal].given_up;
+}
+
+/* Returns true if the rollout of the current template has begun, and has not finished. */
+static inline bool workload_is_rolling(const struct control_workload *workload)
+{
+    return workload->recorded != NULL && workload->controller->keeps_templates &&
+           workload->recorded->plan.stable_template != workload->template_hash;
+}
+
+/* Returns true if the recorded plan gives the slot a pod of this template. */
+static inline bool workload_plans_pod(const struct control_workload *workload, uint32_t ordinal,
+                                      uint64_t template_hash)
+{
+    const struct recorded_plan *recorded = workload->recorded;
+    return recorded != NULL &&
+           plan_has(&recorded->plan, plan_find(&recorded->plan, template_hash), ordinal);
 }
 
 /* Returns true if the workload's fields were decoded from this version of its object. */

@@ -238,7 +238,7 @@ static void describe_vacancy(const struct control *control, const struct control
         separator = ";";
     }
     const struct vacancy *vacancy = vacancy_find(workload, slot->ordinal, template_hash);
-    if (has_version && workload->has_devices && workload->is_rolling && vacancy != NULL &&
+    if (has_version && workload->has_devices && workload_is_rolling(workload) && vacancy != NULL &&
         vacancy->previous_node != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&
         workload->controller->chooses_slots && !version.spec->strategy.recreate)
         buf_append_text(why,

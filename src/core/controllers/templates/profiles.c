@@ -277,14 +277,23 @@ static void profile_pod(struct profiling *pass, const struct store_assignment_br
         pass->relabeled = hash64_pair(pass->relabeled, object->hlc) | 1;
 }
 
-/* The rules of an old template say which changes may give its Pending pods a node. */
-static void profile_pending(struct profiling *pass, uint64_t hash)
+/* The rules of an old template say which changes may give its missing pods a node. */
+static void profile_old_template(struct profiling *pass, uint64_t hash)
 {
     struct pod_profile *profile = profile_in(&pass->workload->profiles, hash, 0);
     if (profile == NULL)
         profile = profile_load(pass, &(struct store_assignment_brief){.template_hash = hash});
     if (profile != NULL)
         profile->is_used = true;
+}
+
+/* One reconciliation may assign a pod of such a template, and then another that it repels. */
+static void profile_plan(struct profiling *pass, const struct replica_plan *plan)
+{
+    profile_old_template(pass, plan->stable_template);
+    for (uint32_t i = 0; i < plan->templates_count; i++)
+        if (plan->templates[i] != pass->workload->template_hash && plan_count(plan, i) > 0)
+            profile_old_template(pass, plan->templates[i]);
 }
 
 bool profiles_update(struct control *control, const struct control_view *view,
@@ -294,18 +303,16 @@ bool profiles_update(struct control *control, const struct control_view *view,
     struct profiling pass = {control, view, workload, .run_bytes_before = control->run_bytes};
     pass.has_pod_objects =
         workload->slots_count <= 1 || namespace_has_pod_objects(control, workload->key);
-    /* The rules of the last stable template still matter to its pods that wait for a node. */
     for (size_t i = 0; i < profiles->count; i++)
-        profiles->items[i]->is_used =
-            profiles->items[i]->mutation == 0 && !workload->complete &&
-            profiles->items[i]->template_hash != workload->template_hash &&
-            profiles->items[i]->template_hash == workload->stable.template_hash;
+        profiles->items[i]->is_used = false;
     STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = workload->uid)
         profile_pod(&pass, pod);
     for (struct pending_pod *pod = pending_from(control, workload->uid, 0); pod != NULL;
          pod = pending_after(pod))
         if (pod->mirror.template_hash != workload->template_hash)
-            profile_pending(&pass, pod->mirror.template_hash);
+            profile_old_template(&pass, pod->mirror.template_hash);
+    if (workload_is_rolling(workload))
+        profile_plan(&pass, &workload->recorded->plan);
     for (size_t i = 0; i < profiles->count; i++)
         pass.has_changed = pass.has_changed || !profiles->items[i]->is_used;
     profiles_note_rules(control, workload);

@@ -231,9 +231,14 @@ static void mark_templates_in_use(const struct reconcile_context *ctx,
             continue;
         const struct slot_history history = slot_history(workload, i);
         use_template(workload, history.generation, history.template_hash);
-        use_template(workload, 0, history.next_hash);
     }
-    use_template(workload, workload->stable.generation, workload->stable.template_hash);
+    if (workload->recorded == NULL || !workload->controller->keeps_templates)
+        return;
+    const struct replica_plan *plan = &workload->recorded->plan;
+    for (uint32_t i = 0; i < plan->templates_count; i++)
+        if (plan_count(plan, i) > 0)
+            use_template(workload, 0, plan->templates[i]);
+    use_template(workload, plan->stable_generation, plan->stable_template);
 }
 
 /* ---- Saving and collecting */
@@ -325,30 +330,6 @@ static bool collect_unused(const struct reconcile_context *ctx, struct control_w
     return false;
 }
 
-void retention_load_stable(const struct store *store, struct control_workload *workload)
-{
-    const struct saved_template saved =
-        saved_read(store_object(store, saved_stable_key(workload).text));
-    if (saved.generation != 0 && saved.generation >= workload->stable.generation)
-        workload->stable = (struct slot_history){.generation = saved.generation,
-                                                 .template_hash = saved.template_hash};
-}
-
-static void save_stable(const struct reconcile_context *ctx, struct control_workload *workload)
-{
-    const struct saved_key key = saved_stable_key(workload);
-    const uint64_t generation = saved_read(store_object(ctx->view->store, key.text)).generation;
-    const bool was_edited =
-        generation != 0 || workload->was_edited || workload->old_templates != NULL;
-    if (was_edited && workload->stable.generation > generation)
-        save_in_turn(ctx, workload, key.text,
-                     (struct saved_template){.template_hash = workload->stable.template_hash,
-                                             .generation = workload->stable.generation},
-                     &workload->stable_save_boot_ms);
-    else
-        workload->stable_save_boot_ms = 0;
-}
-
 void retention_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     buf_auto_t hashes = BUF_INIT;
@@ -373,6 +354,4 @@ void retention_reconcile(const struct reconcile_context *ctx, struct control_wor
         else
             link = &(*link)->next;
     }
-    if (workload->stable.generation != 0)
-        save_stable(ctx, workload);
 }

@@ -12,8 +12,6 @@ struct saved_template retention_find(const struct store *store,
                                      uint64_t template_hash);
 /* Gives the copies from `control_queue_displaced` to their workloads. */
 void retention_take_displaced(struct control *control);
-/* Updates `workload->stable` from its record. Call this before the slots are reconciled. */
-void retention_load_stable(const struct store *store, struct control_workload *workload);
 /* Writes and deletes the workload's records. Call this after the slots are reconciled. */
 void retention_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 void retention_free(struct control *control, struct control_workload *workload);

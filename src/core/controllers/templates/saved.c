@@ -18,7 +18,6 @@
 
 #define SAVED_PREFIX   "jobprogresses.shoal.dev/"
 #define SAVED_TEMPLATE ".template."
-#define SAVED_STABLE   ".stable"
 
 static struct saved_key saved_key_with(const struct control_workload *workload, const char *suffix)
 {
@@ -36,11 +35,6 @@ struct saved_key saved_template_key(const struct control_workload *workload, uin
     char suffix[sizeof(SAVED_TEMPLATE) + 16];
     TEXT_FORMAT(suffix, SAVED_TEMPLATE "%016" PRIx64, template_hash);
     return saved_key_with(workload, suffix);
-}
-
-struct saved_key saved_stable_key(const struct control_workload *workload)
-{
-    return saved_key_with(workload, SAVED_STABLE);
 }
 
 /* Users choose how the names of other JobProgress objects begin, but a whole UID follows. */

@@ -1,6 +1,6 @@
 /* The replicated records of a workload's templates (proto/placement.md 19). They are JobProgress
  * objects, which clients cannot write. UID.template.HASH is a *saved template*: a version of the
- * workload that has this template. UID.stable names the last template whose rollout finished. */
+ * workload that has this template. */
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_SAVED_H
 #define SHOAL_CONTROLLERS_TEMPLATES_SAVED_H
 
@@ -9,7 +9,7 @@
 struct saved_template {
     uint64_t template_hash;
     uint64_t generation; /* Of the workload's version; 0 if there is no such template. */
-    struct bytes body;   /* That version, borrowed. Empty in the stable record. */
+    struct bytes body;   /* That version, borrowed. */
     uint64_t writer;     /* The node that wrote the record, or 0. */
 };
 
@@ -19,7 +19,6 @@ struct saved_key {
 
 struct saved_key saved_template_key(const struct control_workload *workload,
                                     uint64_t template_hash);
-struct saved_key saved_stable_key(const struct control_workload *workload);
 /* Parses no JSON. The result is zeroed if `object` is NULL or malformed. */
 struct saved_template saved_read(const struct store_object *object);
 /* Appends the hash of each saved template, as a uint64_t. */

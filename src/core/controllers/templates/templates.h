@@ -14,6 +14,11 @@ struct version {
     struct model_workload decoded;     /* Owned. */
 };
 
+/* ---- growth.c */
+/* Returns true if slots that do not have this old template may get it. Parses both templates. */
+bool template_may_grow(const struct reconcile_context *ctx, const struct control_workload *workload,
+                       uint64_t template_hash);
+
 /* ---- owners.c */
 /* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name
  * may have left revisions behind. */

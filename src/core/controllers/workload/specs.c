@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "controllers/priority.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
@@ -17,7 +16,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/kept_slots.h"
+#include "src/core/controllers/workload/plans.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
@@ -69,6 +68,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     workload_remove(control, workload);
     free_spec(control, workload);
     run_free(workload);
+    workload_free_plan(workload);
     retention_free(control, workload);
     pending_forget(control, workload);
     admission_free(workload);
@@ -81,23 +81,6 @@ void workload_free(struct control *control, struct control_workload *workload)
     mem_free(workload->cron_lease);
     mem_free(workload->key);
     mem_free(workload);
-}
-
-void workload_update_slot_count(const struct reconcile_context *ctx,
-                                struct control_workload *workload)
-{
-    const struct controller *controller = workload->controller;
-    uint32_t count = 0;
-    if (!workload->spec->terminating) {
-        count = controller->slots(workload->spec);
-        if (controller->wants != NULL)
-            adopted_each_in_slots(ctx->control, ctx->view->store, workload, note_slots_end, &count);
-        count = (uint32_t)min_u64(adopted_limit_slots(ctx, workload, count), SLOTS_MAX);
-    }
-    MEM_AUTO struct slot_set *set =
-        controller->chooses_slots ? kept_slots_update(ctx, workload, count) : slot_set_first(count);
-    if (set != NULL)
-        workload_take_slots(workload, set);
 }
 
 /* Sets `is_mirror`, `hold` and `orphans` from the workload's current version. */
@@ -185,8 +168,6 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->warm_node = model_decided_node(workload_decision(ctx->view->store, workload->key));
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, object);
-    workload->has_own_data =
-        workload->controller->has_stable_names && workload->spec->persists_data;
     workload->has_devices = place_requests_devices(&workload->spec->requests);
     workload->resumes = workload->controller->runs_to_completion &&
                         job_disruption_action(&workload->spec->run) == KUBE_FAILURE_ACTION_IGNORE;
@@ -222,7 +203,8 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
     workload->generation = object->version.hlc;
     if (!workload->spec_valid)
         return;
-    workload_update_slot_count(ctx, workload);
+    struct effective_plan effective = workload_update_slots(ctx, workload);
+    effective_plan_fini(&effective);
     offers_forget(workload);
 }
 

@@ -16,16 +16,6 @@ bool pod_must_leave_node(const struct control_view *view, const struct control_w
                          const struct model_workload *spec, uint64_t node,
                          const uint8_t pod_uid[static 16]);
 
-/* ---- bases.c */
-/* Returns true if a new template normally leaves the Pending pods alone (docs/adr/0301). */
-bool workload_spares_pending(const struct control_workload *workload);
-/* Updates the bases of the slots from their pods, and adds them to `view`. O(slots). */
-void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
-                  struct workload_view *view);
-/* Remembers how far the rollout has come, and sets `workload->stable` if it has finished. */
-void bases_note_actions(const struct reconcile_context *ctx, struct control_workload *workload,
-                        const struct workload_view *view, const struct slot_action *actions);
-
 /* ---- node_death_backoff.c */
 /* Returns how many nodes in a row died soon after starting a pod of the current template. */
 uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
@@ -60,6 +50,16 @@ bool run_has_ended(const struct control_workload *workload, uint32_t ordinal);
  * attempt after this one. */
 bool run_is_latest_attempt(const struct control_workload *workload, uint32_t attempt);
 
+/* ---- slot_templates.c */
+/* Returns true if a new template normally leaves the Pending pods alone (docs/adr/0301). */
+bool workload_spares_pending(const struct control_workload *workload);
+/* Sets the `pending_template` and `stable_template` of the slots. `view` must have a plan. */
+void slots_show_templates(const struct reconcile_context *ctx,
+                          const struct control_workload *workload, struct workload_view *view);
+/* Updates the history of each slot from its pods. `view` must have a plan. O(slots). */
+void slots_note_history(struct control_workload *workload, const struct workload_view *view,
+                        const struct slot_action *actions);
+
 /* ---- specs.c */
 /* The number of settled workloads whose decoded specs (about 500 bytes each) stay cached. Unsettled
  * workloads always keep theirs, because decoding costs more than reconciling. */
@@ -68,10 +68,6 @@ bool run_is_latest_attempt(const struct control_workload *workload, uint32_t att
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
                                          const char *key);
 void workload_free(struct control *control, struct control_workload *workload);
-/* Sets the slots from the spec, which must be decoded. If the controller scales down in order,
- * slots that still have pods are included. O(assignments of the workload). */
-void workload_update_slot_count(const struct reconcile_context *ctx,
-                                struct control_workload *workload);
 /* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
  * `workload_release_spec`. */
 void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);

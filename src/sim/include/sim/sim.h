@@ -65,6 +65,7 @@ struct sim_options {
     bool blips;            /* Short disturbances alternate with deaths and edits. */
     bool queue;            /* Jobs wait in a full cluster. */
     bool edits;            /* Users edit workloads and nodes, and leave rollouts stuck. */
+    bool rollouts;         /* Rollouts lose their coordinators, and are partitioned. */
     bool history;          /* Clients race for a few objects, and no pods run. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */

@@ -1,4 +1,4 @@
-/* Tests which pods a Deployment has while its rollout cannot finish (proto/placement.md 5). */
+/* Tests which pods a workload has while its rollout cannot finish (proto/placement.md 5). */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -71,18 +71,15 @@ START_TEST(old_pods_leave_a_node)
 }
 END_TEST
 
-START_TEST(added_replicas_run_the_old_template)
+/* As in Kubernetes, a template that has pods gets its share, even if they are not Ready. */
+START_TEST(added_replicas_are_divided_in_proportion)
 {
     struct world_spec spec = held[_i];
     given_held(_i);
     spec.replicas = 6;
-    apply(spec, 4500);
-    if (spec.image == 2) { /* A template that has pods first gets its share, as in Kubernetes. */
-        ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 5);
-        ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 2);
-        world_run(&world, 13000);
-    }
-    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 6);
+    apply(spec, 20000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, spec.paused ? 6 : 5);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, spec.image == 2 ? 2 : 0);
 }
 END_TEST
 
@@ -113,14 +110,15 @@ START_TEST(a_finished_rollout_is_not_reversed)
 }
 END_TEST
 
-START_TEST(an_updated_slot_that_fits_nowhere_falls_back)
+START_TEST(an_updated_replica_that_fits_nowhere_stays_updated)
 {
     apply((struct world_spec){.replicas = 3, .image = 1, .strategy = SURGE_1}, 500);
     apply((struct world_spec){.replicas = 3, .image = 3, .cpu = "3", .strategy = SURGE_1}, 3000);
     ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 2);
     world_kill(&world, 1);
     world_run(&world, 15000);
-    ck_assert_uint_eq(world_count(&world, -1, 0).ready, 3);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 1);
+    ck_assert_uint_eq(world_count(&world, 3, 0).ready, 1);
 }
 END_TEST
 
@@ -148,94 +146,56 @@ START_TEST(a_failing_pod_makes_room_for_its_repair)
 }
 END_TEST
 
-START_TEST(a_stalled_pod_does_not_block_added_replicas)
+/* Stalls the rollout of image 2 at the last of three replicas. */
+static void given_stalled_set(const char *members)
 {
-    world_apply_statefulset(&world, 0, 1, 2, "");
+    world_apply_statefulset(&world, 0, 1, 3, members);
     world_run(&world, 3000);
-    world_apply_statefulset(&world, 0, 2, 2, "");
+    world_apply_statefulset(&world, 0, 2, 3, members);
     world_run(&world, 3000);
-    world_apply_statefulset(&world, 0, 2, 4, "");
-    world_run(&world, 20000);
-    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
-    world_run(&world, 30000);
-    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
-    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
 }
-END_TEST
 
-/* Without a restored replica, Kubernetes also scales down and updates the last one. */
-START_TEST(restored_replicas_do_not_expose_the_last_one)
+static const char *const policies[] = {"", "\"podManagementPolicy\":\"Parallel\","};
+
+/* Its new pod may have converted data, even outside of the cluster. */
+START_TEST(a_statefulset_never_returns_to_an_old_template)
 {
-    world_apply_statefulset(&world, 0, 1, 3, "");
-    world_run(&world, 3000);
-    world_apply_statefulset(&world, 0, 2, 3, "");
-    world_run(&world, 3000);
-    if (_i)
-        lose_pods(1);
-    world_run(&world, 10000);
-    world_apply_statefulset(&world, 0, 2, 1, "");
+    given_stalled_set(policies[_i]);
+    world_apply_statefulset(&world, 0, 2, 5, policies[_i]);
     world_run(&world, 60000);
-    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, _i ? 2 : 0);
-    world_apply_statefulset(&world, 0, 3, 1, "");
-    world_run(&world, 5000);
-    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
-    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 1);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 2);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, _i == 0 ? 1 : 3);
+    lose_pods(1);
+    world_run(&world, 60000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
 }
 END_TEST
 
-START_TEST(a_repair_waits_for_an_eligible_node)
+/* In the end, all pods are broken and some are surplus. Kubernetes would wait for deletions. */
+START_TEST(a_fixed_template_repairs_a_statefulset)
 {
-    world_apply_statefulset(&world, 0, 2, 1, "");
-    world_run(&world, 3000);
-    world_cordon(&world, 0, true);
-    world_cordon(&world, 1, true);
-    world_apply_statefulset(&world, 0, 3, 1, "");
-    world_run(&world, 3000);
-    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
-    world_cordon(&world, 1, false);
-    world_run(&world, 5000);
-    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
+    const char *policy = policies[_i % 2];
+    const uint32_t replicas = 1 + (uint32_t)_i / 2;
+    given_stalled_set(policy);
+    lose_pods(1);
+    world_run(&world, 10000);
+    world_apply_statefulset(&world, 0, 2, replicas, policy);
+    world_run(&world, 10000);
+    world_apply_statefulset(&world, 0, 3, replicas, policy);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, replicas);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, replicas);
 }
 END_TEST
 
-#define HOST_PATH "\"hostPath\":{\"path\":\"/d\"}"
-#define NFS(rest) "\"nfs\":{\"server\":\"s\",\"path\":\"/d\"" rest "}"
-#define READ_ONLY ",\"readOnly\":true"
-
-static const struct {
-    const char *source, *mount;
-    bool is_kept;
-} volumes[] = {
-    {HOST_PATH, "", true},
-    {NFS(""), "", true},
-    {"\"csi\":{\"driver\":\"smb.example.com\"}", "", true},
-    {HOST_PATH, READ_ONLY, false},
-    {NFS(READ_ONLY), "", false},
-    {"\"emptyDir\":{}", "", false},
-};
-
-static void apply_with_volume(int volume, int image, int replicas, uint64_t run_ms)
+/* The record of the stable template outlives its last pod. */
+START_TEST(a_lost_pod_below_the_partition_gets_the_stable_template)
 {
-    buf_auto_t text = BUF_INIT;
-    buf_printf(&text,
-               "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"s\"},"
-               "\"spec\":{\"replicas\":%d,\"selector\":{\"matchLabels\":{\"a\":\"s\"}},"
-               "\"template\":{\"metadata\":{\"labels\":{\"a\":\"s\"}},\"spec\":{"
-               "\"volumes\":[{\"name\":\"d\",%s}],\"containers\":[{\"name\":\"c\","
-               "\"image\":\"i:%d\",\"volumeMounts\":[{\"name\":\"d\",\"mountPath\":\"/d\"%s}]"
-               "}]}}}}",
-               replicas, volumes[volume].source, image, volumes[volume].mount);
-    world_apply_text(&world, "statefulsets.apps/default/s", 1, buf_text(&text));
-    world_run(&world, run_ms);
-}
-
-START_TEST(a_stalled_pod_stays_if_it_may_have_converted_data)
-{
-    apply_with_volume(_i, 1, 2, 3000);
-    apply_with_volume(_i, 2, 2, 3000);
-    apply_with_volume(_i, 2, 4, 50000);
-    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, volumes[_i].is_kept ? 1 : 3);
-    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
+    given_stalled_set("\"updateStrategy\":{\"rollingUpdate\":{\"partition\":2}},");
+    lose_pods(1);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
 }
 END_TEST
 
@@ -247,17 +207,15 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, lost_old_pods_return, 0, count);
     tcase_add_loop_test(tcase, old_pods_leave_a_node, 0, count);
-    tcase_add_loop_test(tcase, added_replicas_run_the_old_template, 0, count);
+    tcase_add_loop_test(tcase, added_replicas_are_divided_in_proportion, 0, count);
     tcase_add_loop_test(tcase, scaling_gains_no_privilege_identity_or_quota, 0, 3);
     tcase_add_test(tcase, a_finished_rollout_is_not_reversed);
-    tcase_add_test(tcase, an_updated_slot_that_fits_nowhere_falls_back);
+    tcase_add_test(tcase, an_updated_replica_that_fits_nowhere_stays_updated);
     tcase_add_loop_test(tcase, a_replacement_goes_first_unless_it_has_grown, 0, 2);
     tcase_add_test(tcase, a_failing_pod_makes_room_for_its_repair);
-    tcase_add_test(tcase, a_stalled_pod_does_not_block_added_replicas);
-    tcase_add_loop_test(tcase, a_stalled_pod_stays_if_it_may_have_converted_data, 0,
-                        (int)ARRAY_LENGTH(volumes));
-    tcase_add_loop_test(tcase, restored_replicas_do_not_expose_the_last_one, 0, 2);
-    tcase_add_test(tcase, a_repair_waits_for_an_eligible_node);
+    tcase_add_loop_test(tcase, a_statefulset_never_returns_to_an_old_template, 0, 2);
+    tcase_add_loop_test(tcase, a_fixed_template_repairs_a_statefulset, 0, 6);
+    tcase_add_test(tcase, a_lost_pod_below_the_partition_gets_the_stable_template);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,5 +1,4 @@
-/* Tests rolling updates, in which nodes coordinate only through a shared list of assignments
- * (proto/placement.md 5). */
+/* Tests rolling updates, also with nodes whose view is late (proto/placement.md 5). */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -77,8 +76,7 @@ START_TEST(without_local_capacity_the_new_pod_starts_elsewhere)
 END_TEST
 
 /* The new pod runs on a different node, and the old pod's node has not heard that it is Ready. A
- * slot with two pods counts toward the surge even if it is updated. Fails if rolling_decide() does
- * not count such a slot. */
+ * slot with two pods counts toward the surge even if it is updated. */
 START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_1};
@@ -170,9 +168,8 @@ static struct world_pod *pod_beside_none(void)
     return NULL;
 }
 
-/* The first slot is updated in place and the second on another node. The second slot's old node
- * misses that update, so it stops its pod once the first slot is done. The third slot's node knows
- * of the new pod, but must not stop its own pod at the same time. */
+/* The node of one old pod misses the updates of two slots, and some new pods are slow. No two nodes
+ * may each count on the other's pod. */
 START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};
@@ -202,7 +199,10 @@ START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
     world.broken[2] = false;
     world_run(&world, 40000);
     ck_assert_uint_eq(world.ready_min, 2);
-    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 3);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+    /* The node that never learns of the later slots' pods starts one of them again. */
+    ck_assert_uint_eq(
+        world_count(&world, 2, SIZE_MAX).ready - world_count(&world, 2, world.judged).ready, 3);
 }
 END_TEST
 

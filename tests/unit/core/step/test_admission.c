@@ -162,8 +162,8 @@ START_TEST(a_replica_added_during_a_rollout_waits_for_the_webhook)
 }
 END_TEST
 
-/* The replicas that are added during a pause get the old template, even after a long wait. */
-START_TEST(added_replicas_keep_their_base)
+/* The replicas that are added during a pause keep their shares, even after a long wait. */
+START_TEST(added_replicas_keep_their_templates)
 {
     apply_deployment(2, "i", false);
     cluster_run(&c, 5000);
@@ -177,8 +177,8 @@ START_TEST(added_replicas_keep_their_base)
     run_webhook(70000, false);
     struct store_object object = existing_object(c.peers[0].core, "deployments.apps/default/d");
     json_auto_t *status = core_workload_status(c.peers[0].core, object.uid);
-    ck_assert_int_eq(field_number(status, "replicas", 0), 9);
-    ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 1);
+    ck_assert_int_eq(field_number(status, "replicas", 0), 10);
+    ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 3);
 }
 END_TEST
 
@@ -232,7 +232,7 @@ int main(void)
     tcase_add_test(tcase, an_assignment_without_its_record_admits_no_replacement);
     tcase_add_test(tcase, the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone);
     tcase_add_test(tcase, a_replica_added_during_a_rollout_waits_for_the_webhook);
-    tcase_add_loop_test(tcase, added_replicas_keep_their_base, 0, 2);
+    tcase_add_loop_test(tcase, added_replicas_keep_their_templates, 0, 2);
     tcase_add_loop_test(tcase, a_pending_pod_outlasts_a_template_that_fits_nowhere, 0, 2);
     tcase_add_test(tcase, an_edit_replaces_a_pending_pod_that_is_not_admitted);
     suite_add_tcase(suite, tcase);

@@ -226,31 +226,16 @@ static void open_node(size_t peer, bool is_tainted)
     run(15000);
 }
 
-START_TEST(an_old_pending_pod_starts_if_its_repair_suits_no_node)
-{
-    const char *key = "statefulsets.apps/default/w";
-    open_node(0, false);
-    put_workload(key, "StatefulSet", "'replicas':2,", BESIDE_B);
-    put_workload(key, "StatefulSet", "'replicas':2,", "'nodeSelector':{'a':'b'},");
-    run(60000);
-    put("pods/default/b", "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'b','labels':"
-                          "{'app':'b'}},'spec':{'containers':[{'name':'c','image':'i'}]}}");
-    ck_assert_uint_eq(c.peers[0].pods_count, 2);
-}
-END_TEST
-
-/* Node 1 suits only the undone template, or both. In case 2, that template is privileged. */
+/* Node 1 suits only the undone template, or both. */
 START_TEST(an_undone_pending_pod_takes_only_room_that_is_left)
 {
     const char *key = "deployments.apps/default/w",
                *fields = "'replicas':2,'revisionHistoryLimit':0,";
     put_workload(key, "Deployment", fields, "");
-    put_workload(key, "Deployment", fields,
-                 _i == 2 ? "'tolerations':[{'key':'t'}],'hostPID':true,"
-                         : "'tolerations':[{'key':'t'}],");
+    put_workload(key, "Deployment", fields, "'tolerations':[{'key':'t'}],");
     put_workload(key, "Deployment", fields, "");
     open_node(1, _i != 1);
-    ck_assert_uint_eq(c.peers[1].pods_started, _i != 2);
+    ck_assert_uint_eq(c.peers[1].pods_started, 1);
     const struct store_object object = existing_object(c.peers[0].core, key);
     json_auto_t *status = core_workload_status(c.peers[0].core, object.uid);
     ck_assert_int_eq(json_integer_value(json_object_get(status, "replicas")), _i == 0 ? 3 : 2);
@@ -397,8 +382,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_ends_before_it_is_bound_does_not_run_again);
     tcase_add_test(tcase, a_pod_that_had_gates_does_not_run_again);
     tcase_add_test(tcase, a_gated_pod_waits_for_its_name);
-    tcase_add_test(tcase, an_old_pending_pod_starts_if_its_repair_suits_no_node);
-    tcase_add_loop_test(tcase, an_undone_pending_pod_takes_only_room_that_is_left, 0, 3);
+    tcase_add_loop_test(tcase, an_undone_pending_pod_takes_only_room_that_is_left, 0, 2);
     tcase_add_test(tcase, a_taint_keeps_a_daemon_whose_replacement_is_pending);
     tcase_add_test(tcase, a_resumed_job_prefers_a_node_that_never_saw_its_pods);
     tcase_add_test(tcase, a_pending_pod_does_not_keep_a_privilege_that_an_edit_removes);

@@ -13,6 +13,7 @@
 #include "model/load.h"
 #include "tests/unit/core/step/cluster.h"
 
+#define PLAN    "/w."
 #define RECORDS "jobprogresses.shoal.dev/"
 #define LATE    2 /* The peer that has not joined yet. */
 
@@ -123,8 +124,8 @@ static void delete_record(size_t peer, const char *part)
 
 static uint64_t stable_hash(size_t peer)
 {
-    json_auto_t *json = model_body_parse(records(peer, ".stable").last.body);
-    return strtoull(field_text(json, "spec.templateHash"), NULL, 16);
+    json_auto_t *json = model_body_parse(records(peer, PLAN).last.body);
+    return strtoull(field_text(json, "stableTemplate"), NULL, 16);
 }
 
 static void join(void)
@@ -232,10 +233,10 @@ START_TEST(a_new_node_learns_the_last_finished_template)
     get_stuck(0);
     join();
     /* It can restore the record only if it has loaded it. */
-    delete_record(LATE, ".stable");
+    delete_record(LATE, PLAN);
     cluster_kill(&c, 0);
     cluster_kill(&c, 1);
-    ck_assert_uint_eq(records(LATE, ".stable").count, 0);
+    ck_assert_uint_eq(records(LATE, PLAN).count, 0);
     cluster_run(&c, 20000);
     ck_assert_uint_eq(stable_hash(LATE), hash);
 }

@@ -79,6 +79,7 @@ struct control_view {
     bool may_lose; /* This node's version of an object may be about to lose to the majority's. */
     /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */
     bool is_minority;
+    bool is_returning;      /* Only the second of those applies, for at most 10 s. */
     bool lacks_assignments; /* The agent has restarted, and none of its peers has responded. */
     /* When this node last lost or regained half of the nodes, resumed after a pause, or started. */
     boot_ms_t side_since_boot_ms;

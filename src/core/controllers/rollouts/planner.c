@@ -1,0 +1,242 @@
+/* Computes the next step of a workload's plan, and records it (proto/placement.md 5).
+ *
+ * Every node computes the step, but only the workload's coordinator writes it at once. That node is
+ * no leader: all that it knows is in the record, so the next node in the preference list continues
+ * when it dies, and each side of a partition has a coordinator of its own. */
+#include "src/core/controllers/rollouts/planner.h"
+
+#include "base/assert.h"
+#include "base/json_text.h"
+#include "base/minmax.h"
+#include "src/core/controllers/kinds/rolling_update.h"
+#include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/writes/writer.h"
+
+/* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of
+ * its successors then steps in this much later than the previous one. */
+#define TAKEOVER_MS 5000
+/* Adopted Pods that one step deletes. The others are ranked again. */
+#define DELETIONS_MAX 128
+
+/* ---- Deployments */
+
+static uint32_t count_available(const struct workload_view *view, const struct replica_plan *plan,
+                                uint32_t index)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        bool is_available = false;
+        for (const struct pod_info *pod = view->slots[i].pods; pod != NULL; pod = pod->next)
+            is_available |= pod->template_hash == plan->templates[index] &&
+                            (pod->available || pod_info_is_finished(pod));
+        count += is_available && plan_has(plan, index, i);
+    }
+    return count;
+}
+
+/* The slots that a growing template takes, in order. It takes the first two kinds only while the
+ * workload uses fewer slots than it has replicas. */
+enum opening {
+    OPENING_VACATED,     /* Another template has just lost it, so the new pod replaces that one. */
+    OPENING_FREE,        /* It is unused. */
+    OPENING_UNAVAILABLE, /* The pod is a surge, beside one that is unavailable. */
+    OPENING_SHARED,      /* The pod is a surge, beside any other. */
+    OPENING_NONE,
+};
+
+static enum opening opening_of(const struct workload_view *view, const struct replica_plan *plan,
+                               uint32_t ordinal)
+{
+    const bool is_in_view = ordinal < view->slots_count && !view->slots[ordinal].given_up;
+    if (plan_slot_size(plan, ordinal) == 0)
+        return is_in_view ? OPENING_VACATED : OPENING_FREE;
+    if (plan_slot_size(plan, ordinal) == 1)
+        return is_in_view && !view->slots[ordinal].serves ? OPENING_UNAVAILABLE : OPENING_SHARED;
+    return OPENING_NONE;
+}
+
+static void grow_template(const struct workload_view *view, struct replica_plan *plan,
+                          uint32_t index, uint32_t count)
+{
+    uint32_t has = plan_count(plan, index), used = plan_slots_used(plan);
+    const uint32_t end = (uint32_t)min_u64(max_u64(plan->slots_count, plan->replicas), SLOTS_MAX);
+    for (enum opening opening = OPENING_VACATED; opening < OPENING_NONE; opening++)
+        for (uint32_t i = 0; i < end && has < count; i++) {
+            if (plan_has(plan, index, i) || opening_of(view, plan, i) != opening ||
+                (opening <= OPENING_FREE && used >= plan->replicas))
+                continue;
+            used += plan_slot_size(plan, i) == 0;
+            has++;
+            plan_set(plan, index, i, true);
+        }
+    plan_fill(plan, index, count);
+}
+
+static struct deployment deployment_of(const struct reconcile_context *ctx,
+                                       const struct control_workload *workload,
+                                       const struct workload_view *view,
+                                       const struct replica_plan *plan, uint32_t replicas)
+{
+    struct deployment deployment = {.replicas = replicas,
+                                    .paused = view->spec->paused,
+                                    .recreate = view->spec->strategy.recreate,
+                                    .previous_replicas = plan->replicas,
+                                    .previous_pods_max = plan->pods_max,
+                                    .sets_count = plan->templates_count,
+                                    .current = plan_find(plan, workload->template_hash)};
+    model_strategy_resolve(&view->spec->strategy, view->spec->replicas, &deployment.max_surge,
+                           &deployment.max_unavailable);
+    deployment.latest = deployment.current;
+    const bool scales = deployment.paused || replicas != plan->replicas;
+    for (uint32_t i = 0; i < plan->templates_count; i++) {
+        struct replica_set *set = &deployment.sets[i];
+        set->replicas = plan_count(plan, i);
+        set->available = set->replicas > 0 ? count_available(view, plan, i) : 0;
+        if (plan->templates[i] == plan->stable_template)
+            deployment.latest = i;
+        set->may_grow =
+            i == deployment.current || (scales && (set->replicas > 0 || i == deployment.latest) &&
+                                        template_may_grow(ctx, workload, plan->templates[i]));
+    }
+    return deployment;
+}
+
+static void plan_deployment(const struct reconcile_context *ctx,
+                            const struct control_workload *workload,
+                            const struct workload_view *view, uint32_t replicas,
+                            struct replica_plan *plan)
+{
+    (void)plan_ensure(plan, workload->template_hash);
+    struct deployment deployment = deployment_of(ctx, workload, view, plan, replicas);
+    deployment_sync(&deployment);
+    plan->replicas = replicas;
+    plan->pods_max = replicas + deployment.max_surge;
+    for (uint32_t i = 0; i < plan->templates_count; i++)
+        if (deployment.sets[i].replicas < plan_count(plan, i))
+            scale_down(ctx, workload, plan, i, deployment.sets[i].replicas, NULL);
+    for (uint32_t i = 0; i < plan->templates_count; i++)
+        if (deployment.sets[i].replicas > plan_count(plan, i))
+            grow_template(view, plan, i, deployment.sets[i].replicas);
+}
+
+/* ---- Other workloads */
+
+/* Returns a new array with the keys of the adopted Pods that have to give way. */
+static json_t *plan_replica_set(const struct reconcile_context *ctx,
+                                const struct control_workload *workload, uint32_t replicas,
+                                struct replica_plan *plan)
+{
+    const uint32_t index = plan_ensure(plan, PLAN_ANY_TEMPLATE);
+    json_t *adopted = scale_down_adopted_pods(ctx, workload);
+    const uint32_t total =
+        (uint32_t)min_u64(replicas + json_array_size(adopted), workload->spec->replicas);
+    if (plan_count(plan, index) + json_array_size(adopted) > total)
+        scale_down(ctx, workload, plan, index, total, adopted);
+    else
+        json_array_clear(adopted);
+    plan_fill(plan, index, replicas);
+    plan->replicas = plan->pods_max = plan_count(plan, index);
+    return adopted;
+}
+
+/* Once a rollout has finished, no pod is created from an earlier template again. */
+static void note_finished_rollout(const struct control_workload *workload,
+                                  const struct workload_view *view, struct replica_plan *plan)
+{
+    bool is_finished = rollout_complete(view) && !view->spec->paused;
+    for (uint32_t i = 0; i < view->slots_count; i++) /* A surplus pod stands in for no replica. */
+        is_finished &= view->slots[i].done || view->slots[i].given_up ||
+                       !controller_wants(workload->controller, view->spec, i);
+    if (is_finished && plan->stable_template != workload->template_hash) {
+        plan->stable_template = workload->template_hash;
+        plan->stable_generation = max_u64(plan->stable_generation, workload->generation);
+    }
+}
+
+/* ---- Recording a step */
+
+static bool needs_record(const struct control_workload *workload,
+                         const struct effective_plan *effective, const struct replica_plan *next)
+{
+    if (workload->recorded != NULL)
+        return effective->is_overwritten || effective->is_ahead ||
+               !plan_equal(next, &workload->recorded->plan);
+    return effective->plan.stable_template != workload->template_hash ||
+           plan_slots_used(next) != plan_slots_used(&effective->plan);
+}
+
+/* A node that was stalled, partitioned or restarted may lack later steps. Its successors have them.
+ * Catching up schedules the workload again. */
+static bool has_caught_up(const struct control_view *view)
+{
+    return view->may_heal && !view->is_returning;
+}
+
+/* Returns how many nodes have the chance to write before this one. */
+static uint32_t turns_to_wait(const struct reconcile_context *ctx,
+                              const struct control_workload *workload,
+                              const struct effective_plan *effective)
+{
+    if (effective->is_overwritten && workload->recorded->written.node == ctx->control->config.node)
+        return effective->is_ahead;
+    /* The write that a plan follows is normally on its way, but may have been lost. */
+    return object_rank(ctx, store_object_by_uid(ctx->view->store, workload->uid)) +
+           effective->is_ahead;
+}
+
+static void record_step(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct replica_plan *next, const json_t *deleted)
+{
+    ASSERT(has_caught_up(ctx->view));
+    ASSERT(workload->recorded == NULL ||
+           (next->step > workload->recorded->plan.step &&
+            next->stable_generation >= workload->recorded->plan.stable_generation));
+    const struct store_object *before =
+        progress_read(ctx->view->store, workload, PROGRESS_OF_WORKLOAD);
+    const uint64_t before_hlc = before != NULL ? before->version.hlc : 0;
+    progress_write(ctx, workload, PROGRESS_OF_WORKLOAD, plan_encode(next));
+    for (size_t i = 0; i < json_array_size(deleted) && i < DELETIONS_MAX; i++)
+        (void)ctx->output->write_object(
+            ctx->output->context,
+            &(struct control_write){.key = json_text(json_array_get(deleted, i))});
+    const struct store_object *after =
+        progress_read(ctx->view->store, workload, PROGRESS_OF_WORKLOAD);
+    const bool is_written = after != NULL && after->version.hlc != before_hlc;
+    workload_schedule(ctx->control, workload,
+                      ctx->view->now.boot_ms + (is_written ? 0 : TAKEOVER_MS));
+}
+
+void planner_run(const struct reconcile_context *ctx, struct control_workload *workload,
+                 const struct workload_view *view, const struct effective_plan *effective)
+{
+    const struct controller *controller = workload->controller;
+    struct overdue_step overdue = workload->overdue;
+    workload->overdue.since_boot_ms = 0;
+    if (!workload_has_plan(controller) || workload->terminating)
+        return;
+    plan_auto_t next = plan_copy(&effective->plan);
+    json_auto_t *deleted = NULL;
+    if (controller->has_no_rollouts)
+        deleted = plan_replica_set(ctx, workload, effective->replicas, &next);
+    else if (controller->chooses_slots)
+        plan_deployment(ctx, workload, view, effective->replicas, &next);
+    if (controller->keeps_templates)
+        note_finished_rollout(workload, view, &next);
+    if (json_array_size(deleted) == 0 && !needs_record(workload, effective, &next))
+        return;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (overdue.since_boot_ms == 0 || overdue.step != next.step || !has_caught_up(ctx->view))
+        overdue = (struct overdue_step){next.step, now_boot_ms};
+    workload->overdue = overdue;
+    const uint64_t wait_ms =
+        stretched_ms(ctx->view, (uint64_t)TAKEOVER_MS * turns_to_wait(ctx, workload, effective));
+    if (!has_caught_up(ctx->view) ||
+        !workload_has_reached(ctx, workload, overdue.since_boot_ms + wait_ms))
+        return;
+    next.step++;
+    next.version = effective->version;
+    record_step(ctx, workload, &next, deleted);
+}
