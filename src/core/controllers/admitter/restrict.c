@@ -20,7 +20,8 @@ static void match_previous_templates(const struct reconcile_context *ctx,
             : !hooks_exist(&ctx->control->hooks, ctx->view->store, &model_kind_pod))
         return;
     for (uint32_t i = 0; i < 2 * workload->slots_count && !matches; i++) {
-        const uint64_t hash = i % 2 == 0 ? actions[i / 2].base : actions[i / 2].target;
+        const uint64_t hash =
+            i % 2 == 0 ? actions[i / 2].old_template : actions[i / 2].new_template;
         version_auto_t version = {.spec = NULL};
         if (hash != workload->template_hash && hash != checked_hash &&
             slot_lacks_pod(&slots[i / 2], hash) &&
@@ -93,44 +94,45 @@ static enum grant grant_of(const struct reconcile_context *ctx, struct control_w
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }
 
-/* Returns true if the slot needs a record for its target. An old pod stays until its replacement is
- * admitted. A gated replacement of the same name cannot be created, and so never loses its gates,
- * until the old pod is gone. */
-static bool restrict_target(const struct reconcile_context *ctx, struct control_workload *workload,
-                            const struct slot_assignments *slot, struct slot_action *action,
-                            struct admission_need *need)
+/* Returns true if the slot needs a record for its new template. An old pod stays until its
+ * replacement is admitted. A gated replacement of the same name cannot be created, and so never
+ * loses its gates, until the old pod is gone. */
+static bool restrict_new(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct slot_assignments *slot, struct slot_action *action,
+                         struct admission_need *need)
 {
-    const struct slot_history base = slot_history(workload, need->ordinal);
-    if (!slot_lacks_pod(slot, action->target) || (action->waits && slot->running == 0) ||
+    const struct slot_history last = slot_history(workload, need->ordinal);
+    if (!slot_lacks_pod(slot, action->new_template) || (action->waits && slot->running == 0) ||
         (workload->controller->runs_to_completion && slot->count > 0))
         return false;
-    const enum grant grant = grant_of(ctx, workload, slot, need->ordinal, action->target);
+    const enum grant grant = grant_of(ctx, workload, slot, need->ordinal, action->new_template);
     action->awaits_record = grant != GRANT_FULL;
     if (grant != GRANT_NONE)
         return false;
-    action->keeps_pods |= action->base == 0;
-    if (!need->is_vacant || workload->controller->per_node || base.template_hash == 0 ||
-        base.template_hash == action->target || !version_is_stored(ctx->view, workload, base))
+    action->keeps_pods |= action->old_template == 0;
+    if (!need->is_vacant || workload->controller->per_node || last.template_hash == 0 ||
+        last.template_hash == action->new_template || !version_is_stored(ctx->view, workload, last))
         return true;
-    /* The slot runs its base if only that is admitted. That may fit on no node, however. */
-    const enum grant fallback = grant_of(ctx, workload, slot, need->ordinal, base.template_hash);
+    /* The slot runs its last template if only that is admitted. That may fit on no node, however.
+     */
+    const enum grant fallback = grant_of(ctx, workload, slot, need->ordinal, last.template_hash);
     need->has_fallback = fallback != GRANT_NONE;
     if (need->has_fallback) {
-        action->target = base.template_hash;
+        action->new_template = last.template_hash;
         action->awaits_record = fallback != GRANT_FULL;
     }
     return true;
 }
 
-/* Returns true if the slot needs a record for its base. */
-static bool restrict_base(const struct reconcile_context *ctx, struct control_workload *workload,
-                          const struct slot_assignments *slot, struct slot_action *action,
-                          uint32_t ordinal)
+/* Returns true if the slot needs a record for its last. */
+static bool restrict_old(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct slot_assignments *slot, struct slot_action *action,
+                         uint32_t ordinal)
 {
-    if (!action->restores || action->waits || !slot_lacks_pod(slot, action->base))
+    if (!action->recreates_old || action->waits || !slot_lacks_pod(slot, action->old_template))
         return false;
-    const enum grant grant = grant_of(ctx, workload, slot, ordinal, action->base);
-    action->restores = grant == GRANT_FULL;
+    const enum grant grant = grant_of(ctx, workload, slot, ordinal, action->old_template);
+    action->recreates_old = grant == GRANT_FULL;
     return grant == GRANT_NONE;
 }
 
@@ -147,12 +149,13 @@ void admission_restrict(const struct reconcile_context *ctx, struct control_work
     size_t needs_count = 0;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         struct admission_need need = {.ordinal = i,
-                                      .is_vacant = slots[i].count == 0 && actions[i].base == 0,
-                                      .template_hash = actions[i].target};
-        if (restrict_base(ctx, workload, &slots[i], &actions[i], i))
+                                      .is_vacant =
+                                          slots[i].count == 0 && actions[i].old_template == 0,
+                                      .template_hash = actions[i].new_template};
+        if (restrict_old(ctx, workload, &slots[i], &actions[i], i))
             needs[needs_count++] = (struct admission_need){
-                .ordinal = i, .is_vacant = true, .template_hash = actions[i].base};
-        if (restrict_target(ctx, workload, &slots[i], &actions[i], &need))
+                .ordinal = i, .is_vacant = true, .template_hash = actions[i].old_template};
+        if (restrict_new(ctx, workload, &slots[i], &actions[i], &need))
             needs[needs_count++] = need;
     }
     /* Recreate starts no pod while an old one remains, so it stops all of them or none. */

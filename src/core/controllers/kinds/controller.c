@@ -2,6 +2,7 @@
 #include "src/core/controllers/kinds/controller.h"
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/memory.h"
 
 static const struct controller *const controllers[] = {
@@ -35,11 +36,11 @@ bool rollout_complete(const struct workload_view *workload)
 static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
 {
     if (slot->kept == NULL && slot->pending_template != 0 && slot->pending_template != current)
-        return (struct slot_action){.base = slot->pending_template, .restores = true};
+        return (struct slot_action){.old_template = slot->pending_template, .recreates_old = true};
     if (slot->kept == NULL || slot->kept->template_hash == current)
-        return (struct slot_action){.target = current};
-    return (struct slot_action){.base = slot->kept->template_hash,
-                                .target = slot->current || slot->kept->moves ? current : 0};
+        return (struct slot_action){.new_template = current};
+    return (struct slot_action){.old_template = slot->kept->template_hash,
+                                .new_template = slot->current || slot->kept->moves ? current : 0};
 }
 
 struct slot_action *controller_actions(const struct controller *controller,
@@ -53,6 +54,11 @@ struct slot_action *controller_actions(const struct controller *controller,
     for (uint32_t i = 0; i < view->slots_count; i++)
         if (view->slots[i].given_up)
             actions[i] = (struct slot_action){.waits = true, .idle = "it was scaled down"};
+    for (uint32_t i = 0; i <= view->slots_count; i++) {
+        const struct slot_action *action = &actions[i];
+        ASSERT(action->old_template == 0 || action->old_template != action->new_template);
+        ASSERT(!action->surges || (action->old_template != 0 && action->new_template != 0));
+    }
     if (ret_boot_ms != NULL)
         *ret_boot_ms = boot_ms;
     return actions;

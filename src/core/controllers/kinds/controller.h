@@ -50,14 +50,14 @@ struct pod_info {
     const struct pod_info *next; /* Only in `slot_assignments.pods`. */
 };
 
-/* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
- * keeps its slot. */
+/* A summary of one slot's valid assignments. Here, a pod also counts as available if it has
+ * finished and keeps its slot. */
 struct slot_assignments {
     struct pod_info best;        /* The pod that keeps the slot if there are several. */
     struct pod_info newest;      /* The pod with the newest version. */
     struct pod_info own;         /* The best local pod that is not terminating. */
     const struct pod_info *pods; /* A list of all of them, which the view owns. */
-    /* The best pod that serves, or else the best that is not terminating; or NULL. */
+    /* The best available pod, or else the best that is not terminating; or NULL. */
     const struct pod_info *kept;
     /* Only a reconciliation sets these two (workload/slot_templates.c). 0 stands for none. */
     uint64_t pending_template; /* That of its Pending pod, if that may stay. */
@@ -67,9 +67,9 @@ struct slot_assignments {
     bool old;         /* Some pod has an old template. */
     bool current;     /* Some pod has the current template and is not terminating. */
     bool started;     /* Some pod, of any template, has started and is not terminating. */
-    bool serves;      /* Some pod, of any template, is serving. */
-    bool done;        /* A pod of the current template serves. */
-    bool given_up;    /* A scale-down removed the slot. It appears vacant, and is never filled. */
+    bool available;   /* Some pod, of any template, is available. */
+    bool updated;     /* A pod of the current template is available. */
+    bool given_up;    /* The plan does not use the slot. It appears vacant, and is never filled. */
     struct slot_outcome outcome;
 };
 
@@ -166,15 +166,16 @@ struct workload_view {
 
 /* The pods that a slot should have. Those of other templates stop. */
 struct slot_action {
-    uint64_t target;    /* The template that the slot is to run; 0 if it is not its turn. */
-    uint64_t base;      /* The template that it runs until a pod of `target` serves; or 0. */
-    bool restores;      /* A lost pod of `base` is replaced by another one. */
-    bool surges;        /* Pods of both templates may run at once. */
-    bool keeps_pods;    /* For now, no pod stops because of its template. */
-    bool waits;         /* For now, no pod is created. */
-    bool awaits_record; /* That applies only to `target`, which is not admitted yet. */
-    const char *idle;   /* Why a vacant slot needs no pod now; NULL if it needs one. */
-    const char *stop;   /* Why the pod must stop without a replacement; NULL if it need not. */
+    /* The template that the slot is to run, normally the current one; 0 if it is not its turn. */
+    uint64_t new_template;
+    uint64_t old_template; /* Another template whose pod may stay; or 0. */
+    bool recreates_old;    /* A lost pod of `old_template` is replaced by another one. */
+    bool surges;           /* Pods of both templates may run at once. */
+    bool keeps_pods;       /* For now, no pod stops because of its template. */
+    bool waits;            /* For now, no pod is created. */
+    bool awaits_record;    /* That applies only to `new_template`, which is not admitted yet. */
+    const char *idle;      /* Why a vacant slot needs no pod now; NULL if it needs one. */
+    const char *stop;      /* Why the pod must stop without a replacement; NULL if it need not. */
 };
 
 struct controller {

@@ -18,25 +18,25 @@ static uint32_t slots(const struct model_workload *spec)
 static struct slot_action planned_action(const struct workload_view *workload, uint32_t ordinal)
 {
     const struct replica_plan *plan = workload->plan;
-    struct slot_action action = {.restores = true};
+    struct slot_action action = {.recreates_old = true};
     for (uint32_t i = 0; i < plan->templates_count; i++) {
         const uint64_t hash = plan->templates[i];
         if (!plan_has(plan, i, ordinal))
             continue;
-        if (hash != workload->spec->template_hash && action.base == 0)
-            action.base = hash;
-        else if (action.target == 0)
-            action.target = hash;
+        if (hash != workload->spec->template_hash && action.old_template == 0)
+            action.old_template = hash;
+        else if (action.new_template == 0)
+            action.new_template = hash;
         else
-            action.base = hash;
+            action.old_template = hash;
     }
     return action;
 }
 
 static bool has_unplanned_pod(const struct slot_assignments *slot, const struct slot_action *action)
 {
-    return slot->running >
-           slot_count_pods(slot, action->base) + slot_count_pods(slot, action->target);
+    return slot->running > slot_count_pods(slot, action->old_template) +
+                               slot_count_pods(slot, action->new_template);
 }
 
 /* One step of the plan both removes and adds pods, usually on different nodes. The added ones wait
@@ -50,11 +50,12 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         const bool is_unplanned = has_unplanned_pod(slot, &actions[i]);
-        is_surge_taken |= is_unplanned && (slot->running > 1 || actions[i].base != 0);
+        is_surge_taken |= is_unplanned && (slot->running > 1 || actions[i].old_template != 0);
         old_pods_remain |= slot->old && (!spec->paused || is_unplanned || slot->running == 0);
     }
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        actions[i].surges = actions[i].base != 0 && actions[i].target != 0 && !is_surge_taken;
+        actions[i].surges =
+            actions[i].old_template != 0 && actions[i].new_template != 0 && !is_surge_taken;
         actions[i].waits = spec->strategy.recreate && old_pods_remain;
     }
     return BOOT_MS_NEVER;

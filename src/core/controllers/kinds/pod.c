@@ -14,7 +14,7 @@ static bool runs_once(const struct model_workload *spec)
 /* An edit that changes the template restarts the pod. */
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    actions[0] = (struct slot_action){.target = workload->spec->template_hash};
+    actions[0] = (struct slot_action){.new_template = workload->spec->template_hash};
     return BOOT_MS_NEVER;
 }
 

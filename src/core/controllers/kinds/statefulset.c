@@ -10,6 +10,7 @@
  *
  * Every node evaluates this for its own pods. One whose view is late counts more pods as
  * unavailable or outdated, and waits. Leases keep two pods of one name from running at once. */
+#include "base/assert.h"
 #include "src/core/controllers/kinds/controller.h"
 #include "src/core/controllers/state/assignment_order.h"
 
@@ -39,43 +40,43 @@ static bool is_below_partition(const struct model_workload *spec, uint32_t ordin
 static bool create_missing(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct model_workload *spec = workload->spec;
-    bool all_serve = true;
+    bool all_available = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         const bool wanted = wants(spec, i);
-        if (!wanted || (spec->in_order && !all_serve)) {
+        if (!wanted || (spec->in_order && !all_available)) {
             actions[i].waits = true;
             actions[i].idle = wanted ? "waiting for earlier replicas to become Ready"
                                      : "the StatefulSet has no such replica";
         }
         if (wanted && is_below_partition(spec, i) && slot->kept != NULL) {
-            actions[i].base = 0;
-            actions[i].target = slot->kept->template_hash;
+            actions[i].old_template = 0;
+            actions[i].new_template = slot->kept->template_hash;
         } else if (slot->stable_template != 0 && slot->pending_template == 0) {
-            actions[i].target = slot->stable_template;
+            actions[i].new_template = slot->stable_template;
         }
-        all_serve = all_serve && (!wanted || slot->serves);
+        all_available = all_available && (!wanted || slot->available);
     }
-    return all_serve;
+    return all_available;
 }
 
 /* An unavailable surplus pod stops only if it is the first unavailable one. Returns true if the
  * rollout must wait: a surplus pod is stopping, or shows that the current template fails. */
-static bool stop_surplus(const struct workload_view *workload, bool all_serve,
+static bool stop_surplus(const struct workload_view *workload, bool all_available,
                          struct slot_action *actions)
 {
     const bool in_order = workload->spec->in_order;
-    bool may_stop = all_serve || !in_order, holds_rollout = false;
+    bool may_stop = all_available || !in_order, holds_rollout = false;
     uint32_t first_unavailable = 0;
     while (first_unavailable < workload->slots_count &&
            (workload->slots[first_unavailable].count == 0 ||
-            workload->slots[first_unavailable].serves))
+            workload->slots[first_unavailable].available))
         first_unavailable++;
     for (uint32_t i = workload->slots_count; i-- > 0;) {
         const struct slot_assignments *slot = &workload->slots[i];
         if (wants(workload->spec, i) || slot->count == 0)
             continue;
-        if (may_stop && (!in_order || slot->serves || slot->old || i == first_unavailable))
+        if (may_stop && (!in_order || slot->available || slot->old || i == first_unavailable))
             actions[i].stop = "the workload was scaled down";
         holds_rollout |= slot->kept == NULL ||
                          (may_stop && !slot->kept->awaited && !pod_info_is_finished(slot->kept));
@@ -107,8 +108,8 @@ static void replace_outdated(const struct workload_view *workload, bool awaits_s
     uint32_t unavailable = 0, starting = 0;
     for (uint32_t i = spec->first_ordinal; i < slots(spec) && i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
-        unavailable += !slot->serves;
-        starting += !slot->serves && !is_outdated(workload, i) && !is_below_partition(spec, i) &&
+        unavailable += !slot->available;
+        starting += !slot->available && !is_outdated(workload, i) && !is_below_partition(spec, i) &&
                     (slot->current || !actions[i].waits);
     }
     for (uint32_t i = workload->slots_count; i-- > 0;) {
@@ -116,21 +117,25 @@ static void replace_outdated(const struct workload_view *workload, bool awaits_s
             continue;
         const bool has_turn =
             !is_outdated(workload, i) ||
-            (workload->slots[i].serves ? !awaits_scale_down && unavailable++ < max_unavailable
-                                       : !actions[i].waits && starting++ < max_unavailable);
+            (workload->slots[i].available ? !awaits_scale_down && unavailable++ < max_unavailable
+                                          : !actions[i].waits && starting++ < max_unavailable);
         if (has_turn) {
-            actions[i].base = 0;
-            actions[i].target = spec->template_hash;
+            actions[i].old_template = 0;
+            actions[i].new_template = spec->template_hash;
         }
     }
 }
 
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    const bool all_serve = create_missing(workload, actions);
-    const bool awaits_scale_down = stop_surplus(workload, all_serve, actions);
+    const bool all_available = create_missing(workload, actions);
+    const bool awaits_scale_down = stop_surplus(workload, all_available, actions);
     if (!workload->spec->strategy.on_delete)
         replace_outdated(workload, awaits_scale_down, actions);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        ASSERT(!actions[i].surges); /* Two pods never share a name. */
+        ASSERT(actions[i].stop == NULL || !wants(workload->spec, i));
+    }
     return BOOT_MS_NEVER;
 }
 

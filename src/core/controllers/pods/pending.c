@@ -89,7 +89,8 @@ static bool is_needed(const struct pending_pass *pass, const struct model_mirror
         return false;
     const struct slot_action *action = &pass->actions[ordinal];
     const uint64_t hash = mirror->template_hash;
-    if ((hash != action->target && hash != action->base) || (per_node && action->stop != NULL))
+    if ((hash != action->new_template && hash != action->old_template) ||
+        (per_node && action->stop != NULL))
         return false;
     find_record(pass, ordinal, hash, &record);
     if (record.has_pod)
@@ -195,7 +196,6 @@ void pending_reconcile(const struct reconcile_context *ctx, struct control_workl
                        const struct slot_action *actions)
 {
     const bool has_pods = pending_from(ctx->control, workload->uid, 0) != NULL;
-    workload->settled = workload->settled && !has_pods; /* The coordinator may change. */
     if (workload->controller->standalone || !ctx->view->may_heal ||
         (!has_pods && workload->vacancies_count == 0))
         return;

@@ -73,9 +73,10 @@ static int64_t move_budget(const struct control_workload *workload,
         is_rolling |= slots[i].old && workload->controller->keeps_templates;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history last = slot_history(workload, i);
-        const bool is_taken = is_rolling && actions[i].base == 0 &&
-                              !(last.template_hash == actions[i].target && last.has_served);
-        budget -= !slots[i].serves && actions[i].idle == NULL && !is_taken;
+        const bool is_taken =
+            is_rolling && actions[i].old_template == 0 &&
+            !(last.template_hash == actions[i].new_template && last.was_available);
+        budget -= !slots[i].available && actions[i].idle == NULL && !is_taken;
     }
     return budget;
 }
@@ -172,7 +173,8 @@ void evictions_reconcile(const struct reconcile_context *ctx, struct control_wor
                 info->node == self->node ? pod_find(ctx->control, info->pod_uid) : NULL;
             if (pod == NULL || pod->workload != workload || !pod_is_active(pod))
                 continue;
-            const uint64_t next = actions[i].restores ? info->template_hash : actions[i].target;
+            const uint64_t next =
+                actions[i].recreates_old ? info->template_hash : actions[i].new_template;
             if (pod->state != POD_ASSIGNED && is_tainted_only_for_health(self->record))
                 evacuate(ctx, pod, self->record, info);
             else if (info->must_leave || (info->moves && pod_assignment(ctx, pod)->wants_move))

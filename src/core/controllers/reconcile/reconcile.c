@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/finalizers.h"
 #include "src/core/controllers/admission/admission.h"
@@ -242,11 +243,10 @@ static void note_steady(const struct reconcile_context *ctx, struct control_work
     workload->ready_count = view->pods.ready;
 }
 
-static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload,
-                            struct effective_plan *effective)
+/* Builds the view of the workload's pods, after ending what the results of its runs have ended. */
+static void observe_pods(const struct reconcile_context *ctx, struct control_workload *workload,
+                         struct workload_view *ret_view)
 {
-    struct workload_view view;
-    bool per_node = workload->controller->per_node;
     run_refresh(ctx->view, workload);
     if (workload->is_gang && workload->awaits_node) { /* The attempt may have just ended. */
         unreachable_reconcile(ctx, workload);
@@ -254,38 +254,61 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     }
     if (workload->once.applies)
         once_reconcile(ctx, workload);
-    workload_view_init(ctx->control, ctx->view, workload, workload->spec, &view);
-    if (ranks_stop_ended(ctx, workload, &view)) {
-        workload_view_fini(&view);
+    workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
+    if (ranks_stop_ended(ctx, workload, ret_view)) {
+        workload_view_fini(ret_view);
         run_refresh(ctx->view, workload);
-        workload_view_init(ctx->control, ctx->view, workload, workload->spec, &view);
+        workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
     }
-    workload->nodes_count = per_node ? view.slots_count : 0;
-    if (view.occupancy != workload->occupancy)
+    workload->nodes_count = workload->controller->per_node ? ret_view->slots_count : 0;
+    if (ret_view->occupancy != workload->occupancy)
         affinity_notify_dependents(ctx, workload);
-    workload->occupancy = view.occupancy;
-    workload_schedule(ctx->control, workload, view.changes_boot_ms);
-    const struct slot_assignments *slots = view.slots + view.first;
+    workload->occupancy = ret_view->occupancy;
+    workload_schedule(ctx->control, workload, ret_view->changes_boot_ms);
+    /* The view has a spare slot, for a per-node workload's pod on a node that should have none. */
+    ASSERT(ret_view->first + workload->slots_count <= ret_view->slots_count + 1);
+}
+
+/* The heart of Shoal (proto/placement.md). Every node runs this, and acts only on its own pods. */
+static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload,
+                            struct effective_plan *effective)
+{
+    const struct controller *controller = workload->controller;
+    struct workload_view view;
     candidates_auto_t candidates = {.found = false};
+    ASSERT(workload->spec_valid && workload->spec != NULL && !workload->deleted);
+
+    /* Which pods exist? */
+    observe_pods(ctx, workload, &view);
+    const struct slot_assignments *slots = view.slots + view.first;
     pods_check_affinity(ctx, workload, &view, &candidates);
     schedule_progress_update(ctx, workload, &view);
-    if (workload->controller->chooses_slots && workload->controller->keeps_templates)
+
+    /* Which should exist? A new step of the plan takes effect in the next reconciliation. */
+    if (controller->chooses_slots && controller->keeps_templates)
         plan_keep_updated(effective, &view);
     planner_run(ctx, workload, &view, effective);
     MEM_AUTO struct slot_action *all_actions = decide(ctx, workload, &view, effective);
     const struct slot_action *actions = all_actions + view.first;
     demand_update(ctx, workload, slots, actions);
     queue_update(ctx, workload, &view, &candidates);
+
+    /* Stop and start the local pods. */
     surplus_stop(ctx, workload, slots, actions);
     evictions_reconcile(ctx, workload, slots, actions);
     start_due_pods(ctx, workload, &view);
+    /* Pending pods depend on the membership, because their coordinator may change. */
     workload->settled =
-        workload->once.applies ? workload->once.has_ended : is_settled(workload, slots);
+        (workload->once.applies ? workload->once.has_ended : is_settled(workload, slots)) &&
+        pending_from(ctx->control, workload->uid, 0) == NULL;
+
+    /* Find nodes for the missing pods. */
     pending_reconcile(ctx, workload, &candidates, slots, actions);
-    for (uint32_t i = 0; i < workload->slots_count && !per_node; i++)
+    for (uint32_t i = 0; i < workload->slots_count && !controller->per_node; i++)
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
     respread_check(ctx, workload);
+
     note_steady(ctx, workload, &view);
     ctx->control->run_bytes += candidates_cost_bytes(&candidates);
     workload_view_fini(&view);

@@ -1,4 +1,5 @@
 /* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/pods/unreachable.h"
@@ -55,14 +56,14 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
     return false;
 }
 
-/* An old pod that does not serve may hold the only port or device that its replacement could use.
- * One that was restored after the edit stays, because room was evidently not what is missing. */
+/* An old pod that is not Ready may hold the only port or device that its replacement could use.
+ * One that was created after the edit stays, because room was evidently not what is missing. */
 static bool blocks_its_repair(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
     struct control_workload *workload = check->workload;
     const struct vacancy *vacancy = vacancy_find(workload, check->ordinal, workload->template_hash);
-    if (own->template_hash != check->action->base || own->ready || check->slot->serves ||
+    if (own->template_hash != check->action->old_template || own->ready || check->slot->available ||
         vacancy == NULL || !vacancy_is_due(vacancy) || workload->spec->paused ||
         own->created_wall_ms > workload->written_wall_ms)
         return false;
@@ -78,9 +79,10 @@ static bool is_unwanted(const struct surplus_check *check, const struct pod_info
     /* After a disk loss, a pod may be newer than the workload. Do not downgrade it. */
     if (action->keeps_pods ||
         (own->object_generation > workload->generation && !check->ctx->view->may_heal) ||
-        (pod_info_is_finished(own) && !pod_has_completed(workload, own) && !check->slot->done))
+        (pod_info_is_finished(own) && !pod_has_completed(workload, own) && !check->slot->updated))
         return false;
-    return (own->template_hash != action->base && own->template_hash != action->target) ||
+    return (own->template_hash != action->old_template &&
+            own->template_hash != action->new_template) ||
            blocks_its_repair(check, own);
 }
 
@@ -165,7 +167,7 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
         pod->unwanted_boot_ms = now_boot_ms;
     if (own->template_hash == workload->template_hash || pod->state == POD_ASSIGNED)
         return true;
-    if (check->slot->serves && check->slot->kept != own)
+    if (check->slot->available && check->slot->kept != own)
         return pod_info_is_confirmed(ctx->view, check->slot->kept);
     if (awaits_data(check, own, pod))
         return false;
@@ -197,6 +199,7 @@ static const char *why_surplus(const struct surplus_check *check, const struct p
 static void stop_if_surplus(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
+    ASSERT(own->node == ctx->control->config.node); /* A node stops only its own pods. */
     struct control_pod *pod = pod_find(ctx->control, own->pod_uid);
     if (pod == NULL || pod_is_stopping(pod))
         return;
@@ -212,9 +215,10 @@ static void stop_if_surplus(const struct surplus_check *check, const struct pod_
     }
 }
 
-/* A pod may have died while its node was silent, so no rival stops for it until the node publishes
- * it again. Only a pod that has a rival needs this, and most returns therefore cost no traffic. */
-static void confirm_to_rivals(const struct surplus_check *check, const struct pod_info *own)
+/* A pod may have died while its node was silent, so no other pod stops for it until the node
+ * publishes it again. Only a pod that shares its slot needs this, and most returns therefore cost
+ * no traffic. */
+static void confirm_to_duplicates(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
     if (check->slot->running < 2 || member_of(ctx->view, own->node) == NULL ||
@@ -235,7 +239,7 @@ void surplus_stop(const struct reconcile_context *ctx, struct control_workload *
         for (const struct pod_info *pod = slots[i].pods; pod != NULL; pod = pod->next)
             if (pod->node == ctx->control->config.node) {
                 stop_if_surplus(&check, pod);
-                confirm_to_rivals(&check, pod);
+                confirm_to_duplicates(&check, pod);
             }
     }
 }

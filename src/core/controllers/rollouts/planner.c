@@ -18,6 +18,9 @@
 /* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of
  * its successors then steps in this much later than the previous one. */
 #define TAKEOVER_MS 5000
+/* Each step of a large workload waits a little, so that it covers many pods. Its record is large
+ * too, and reaches every node. */
+#define SLOTS_PER_BATCH_MS 10
 /* Adopted Pods that one step deletes. The others are ranked again. */
 #define DELETIONS_MAX 128
 
@@ -54,7 +57,7 @@ static enum opening opening_of(const struct workload_view *view, const struct re
     if (plan_slot_size(plan, ordinal) == 0)
         return is_in_view ? OPENING_VACATED : OPENING_FREE;
     if (plan_slot_size(plan, ordinal) == 1)
-        return is_in_view && !view->slots[ordinal].serves ? OPENING_UNAVAILABLE : OPENING_SHARED;
+        return is_in_view && !view->slots[ordinal].available ? OPENING_UNAVAILABLE : OPENING_SHARED;
     return OPENING_NONE;
 }
 
@@ -62,6 +65,7 @@ static void grow_template(const struct workload_view *view, struct replica_plan 
                           uint32_t index, uint32_t count)
 {
     uint32_t has = plan_count(plan, index), used = plan_slots_used(plan);
+    ASSERT(has < count);
     const uint32_t end = (uint32_t)min_u64(max_u64(plan->slots_count, plan->replicas), SLOTS_MAX);
     for (enum opening opening = OPENING_VACATED; opening < OPENING_NONE; opening++)
         for (uint32_t i = 0; i < end && has < count; i++) {
@@ -120,6 +124,8 @@ static void plan_deployment(const struct reconcile_context *ctx,
     for (uint32_t i = 0; i < plan->templates_count; i++)
         if (deployment.sets[i].replicas > plan_count(plan, i))
             grow_template(view, plan, i, deployment.sets[i].replicas);
+    for (uint32_t i = 0; i < plan->templates_count; i++) /* Less only if the ordinals run out. */
+        ASSERT(plan_count(plan, i) <= deployment.sets[i].replicas);
 }
 
 /* ---- Other workloads */
@@ -148,7 +154,7 @@ static void note_finished_rollout(const struct control_workload *workload,
 {
     bool is_finished = rollout_complete(view) && !view->spec->paused;
     for (uint32_t i = 0; i < view->slots_count; i++) /* A surplus pod stands in for no replica. */
-        is_finished &= view->slots[i].done || view->slots[i].given_up ||
+        is_finished &= view->slots[i].updated || view->slots[i].given_up ||
                        !controller_wants(workload->controller, view->spec, i);
     if (is_finished && plan->stable_template != workload->template_hash) {
         plan->stable_template = workload->template_hash;
@@ -217,6 +223,7 @@ void planner_run(const struct reconcile_context *ctx, struct control_workload *w
     workload->overdue.since_boot_ms = 0;
     if (!workload_has_plan(controller) || workload->terminating)
         return;
+    ASSERT(view->slots_count == workload->slots_count);
     plan_auto_t next = plan_copy(&effective->plan);
     json_auto_t *deleted = NULL;
     if (controller->has_no_rollouts)
@@ -232,7 +239,8 @@ void planner_run(const struct reconcile_context *ctx, struct control_workload *w
         overdue = (struct overdue_step){next.step, now_boot_ms};
     workload->overdue = overdue;
     const uint64_t wait_ms =
-        stretched_ms(ctx->view, (uint64_t)TAKEOVER_MS * turns_to_wait(ctx, workload, effective));
+        stretched_ms(ctx->view, (uint64_t)TAKEOVER_MS * turns_to_wait(ctx, workload, effective)) +
+        workload->slots_count / SLOTS_PER_BATCH_MS;
     if (!has_caught_up(ctx->view) ||
         !workload_has_reached(ctx, workload, overdue.since_boot_ms + wait_ms))
         return;

@@ -1,4 +1,5 @@
 /* Turns what a controller wants for each slot into the list of pods that are missing. */
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/scheduling/scheduling.h"
@@ -34,7 +35,8 @@ static bool is_in_the_way(const struct control_workload *workload, const struct 
     if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return !workload_may_overlap(workload) ||
                (pod->template_hash == template_hash && !pod->moves);
-    const bool is_moved = pod->moves && (pod->template_hash == template_hash || !action->restores);
+    const bool is_moved =
+        pod->moves && (pod->template_hash == template_hash || !action->recreates_old);
     return is_moved ? !workload_may_overlap(workload) : !action->surges;
 }
 
@@ -99,7 +101,7 @@ static bool examine_vacancy(const struct reconcile_context *ctx, struct control_
     is_blocked &= !vacancy->overlaps;
     if (hash != workload->template_hash || member_of(ctx->view, vacancy->previous_node) == NULL)
         vacancy->previous_node = 0;
-    return !is_blocked && !action->waits && (vacancy->is_base || !action->awaits_record);
+    return !is_blocked && !action->waits && (vacancy->is_old || !action->awaits_record);
 }
 
 struct vacancy_list {
@@ -128,6 +130,10 @@ static void add_vacancy(const struct reconcile_context *ctx, struct control_work
     } else if (vacancy.previous_node == 0) {
         return;
     }
+    /* `vacancy_find` needs the order. */
+    ASSERT(workload_has_slot(workload, vacancy.ordinal) && vacancy.template_hash != 0);
+    ASSERT(list->count == 0 || list->items[list->count - 1].ordinal <= vacancy.ordinal);
+    ASSERT(!action->waits || vacancy.since_boot_ms == BOOT_MS_NEVER);
     MEM_GROW(list->items, list->count, list->capacity);
     list->items[list->count++] = vacancy;
 }
@@ -138,13 +144,13 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
     struct vacancy_list list = {.items = NULL};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_action *action = &actions[i];
-        if (action->restores)
-            add_vacancy(
-                ctx, workload, &slots[i], action,
-                (struct vacancy){.ordinal = i, .template_hash = action->base, .is_base = true},
-                &list);
+        if (action->recreates_old)
+            add_vacancy(ctx, workload, &slots[i], action,
+                        (struct vacancy){
+                            .ordinal = i, .template_hash = action->old_template, .is_old = true},
+                        &list);
         add_vacancy(ctx, workload, &slots[i], action,
-                    (struct vacancy){.ordinal = i, .template_hash = action->target}, &list);
+                    (struct vacancy){.ordinal = i, .template_hash = action->new_template}, &list);
         workload->slots[i].was_assigned |= slots[i].count > 0;
         workload->slots[i].is_empty_since_edit &= slots[i].count == 0;
         /* A Job resumes like a new one, because a node that joins meanwhile cannot know better. */
@@ -154,16 +160,16 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
     workload->vacancies = list.items;
     workload->vacancies_count = (uint32_t)list.count;
     /* An old pod that has worked gets room before one of a template that may be broken. */
-    workload->restores_first = false;
+    workload->old_pods_first = false;
     for (size_t i = 0; i < list.count; i++) {
         const struct vacancy *vacancy = &list.items[i];
         const struct slot_history last = slot_history(workload, vacancy->ordinal);
-        workload->restores_first |=
-            vacancy->is_base && vacancy_is_due(vacancy) &&
+        workload->old_pods_first |=
+            vacancy->is_old && vacancy_is_due(vacancy) &&
             (slots[vacancy->ordinal].pending_template != 0 ||
-             (last.template_hash == vacancy->template_hash && last.has_served));
+             (last.template_hash == vacancy->template_hash && last.was_available));
     }
-    workload->has_rivals |= list.has_new;
+    workload->is_contended |= list.has_new;
     if (list.has_new)
         deaths_note(ctx, workload);
 }

@@ -153,11 +153,11 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
         workload_schedule(control, workload, at_boot_ms);
         return false;
     }
-    uint64_t rivals[TOP_CANDIDATES];
-    struct assign_options options = {.rank = rank, .is_queued = true, .notify_first = rivals};
+    uint64_t competitors[TOP_CANDIDATES];
+    struct assign_options options = {.rank = rank, .is_queued = true, .notify_first = competitors};
     for (size_t i = 0; i < preferences->count && options.notify_first_count < TOP_CANDIDATES; i++)
         if (i != rank)
-            rivals[options.notify_first_count++] = preferences->nodes[i].node;
+            competitors[options.notify_first_count++] = preferences->nodes[i].node;
     options.round =
         preferences->allowed_count > 1 && !workload_wakes_here(control, workload, vacancy->ordinal);
     return pod_assign(ctx, workload, vacancy->ordinal, vacancy->template_hash, &options);
@@ -166,6 +166,7 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
 static void await_turn(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct candidates *candidates, const struct vacancy *vacancy)
 {
+    ASSERT(vacancy_is_due(vacancy) && vacancy->room_boot_ms != BOOT_MS_NEVER);
     struct control *control = ctx->control;
     const uint32_t ordinal = vacancy->ordinal;
     const boot_ms_t begin_boot_ms = first_turn_time(ctx->view, workload, vacancy);
@@ -220,17 +221,18 @@ static void preempt_first(const struct reconcile_context *ctx, struct control_wo
 }
 
 /* Returns true while the workloads that were woken together with this one enter the queue. */
-static bool awaits_rivals(const struct reconcile_context *ctx, struct control_workload *workload)
+static bool awaits_queue_order(const struct reconcile_context *ctx,
+                               struct control_workload *workload)
 {
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const struct control_workload *other = workloads_next_due(ctx->control);
-    const bool has_rivals = workload->has_rivals && other != NULL && other != workload &&
-                            other->due_boot_ms <= now_boot_ms;
+    const bool is_contended = workload->is_contended && other != NULL && other != workload &&
+                              other->due_boot_ms <= now_boot_ms;
     if (workload->vacancies_count > 0 &&
         !workload_has_reached(ctx, workload, ctx->control->requeued_boot_ms))
         return true;
-    workload->has_rivals = deaths_pause_end(workload, now_boot_ms) > now_boot_ms;
-    for (uint32_t i = 0; i < workload->vacancies_count && has_rivals; i++)
+    workload->is_contended = deaths_pause_end(workload, now_boot_ms) > now_boot_ms;
+    for (uint32_t i = 0; i < workload->vacancies_count && is_contended; i++)
         if (workload->vacancies[i].entry != 0 &&
             workload->vacancies[i].room_boot_ms != BOOT_MS_NEVER)
             return !workload_has_reached(ctx, workload, now_boot_ms + 1);
@@ -240,7 +242,7 @@ static bool awaits_rivals(const struct reconcile_context *ctx, struct control_wo
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {
-    if (ctx->view->leaving || awaits_rivals(ctx, workload))
+    if (ctx->view->leaving || awaits_queue_order(ctx, workload))
         return;
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];

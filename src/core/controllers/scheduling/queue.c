@@ -195,7 +195,7 @@ static bool could_start(const struct queue_pass *pass, const struct vacancy *vac
     if (vacancy->template_hash == workload->template_hash &&
         deaths_pause_end(workload, now_boot_ms) > now_boot_ms)
         return false;
-    if (vacancy->is_base && admission_is_required(workload) &&
+    if (vacancy->is_old && admission_is_required(workload) &&
         (!admission_find_fresh(ctx->control, ctx->view->store, workload, vacancy->ordinal,
                                vacancy->template_hash, &record) ||
          record.is_gated))
@@ -216,13 +216,12 @@ static bool is_distinct(const struct queue_pass *pass, const struct candidates *
            slot_has_declines(pass->ctx, pass->workload, vacancy->ordinal, vacancy->template_hash);
 }
 
-static void add_vacancies(struct queue_pass *pass, bool are_bases)
+static void add_vacancies(struct queue_pass *pass, bool are_old)
 {
     struct control_workload *workload = pass->workload;
     for (uint32_t i = 0; i < workload->vacancies_count && pass->lookups_count <= LOOKUPS_MAX; i++) {
         struct vacancy *vacancy = &workload->vacancies[i];
-        if (vacancy->is_base != are_bases || !vacancy_is_due(vacancy) ||
-            !could_start(pass, vacancy))
+        if (vacancy->is_old != are_old || !vacancy_is_due(vacancy) || !could_start(pass, vacancy))
             continue;
         const struct candidates *candidates =
             candidates_of_template(pass->ctx, workload, pass->candidates, vacancy->template_hash);
@@ -275,7 +274,7 @@ static void take_outcomes(const struct queue_pass *pass)
         vacancy->may_preempt =
             (outcome.is_next && !pass->is_atomic) || (!has_room && yielding_is_requested(workload));
         /* The workload that freed the place may not have lowered its namespace's share yet. */
-        workload->has_rivals |= has_room && vacancy->room_boot_ms == BOOT_MS_NEVER;
+        workload->is_contended |= has_room && vacancy->room_boot_ms == BOOT_MS_NEVER;
         note_room(ctx, vacancy, has_room);
         workload->awaits_capacity |= has_room; /* The node that has it may never take the pod. */
     }
@@ -340,8 +339,8 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
     if (own.running_count < view->pods.active - view->adopted.pods.active)
         charge_old_pods(ctx->view->store, workload);
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
-    add_vacancies(&pass, workload->restores_first);
-    add_vacancies(&pass, !workload->restores_first);
+    add_vacancies(&pass, workload->old_pods_first);
+    add_vacancies(&pass, !workload->old_pods_first);
     place_account_commit(&workload->account);
     take_outcomes(&pass);
     if (workload->is_gang && pass.count > 0 && order[pass.count - 1]->room_boot_ms == BOOT_MS_NEVER)

@@ -55,7 +55,7 @@ static void compact(struct control_workload *workload)
 static bool is_same_history(struct slot_history a, struct slot_history b)
 {
     return a.generation == b.generation && a.template_hash == b.template_hash &&
-           a.has_record == b.has_record && a.has_served == b.has_served;
+           a.has_record == b.has_record && a.was_available == b.was_available;
 }
 
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
@@ -100,13 +100,13 @@ void history_note(struct control_workload *workload, const struct wire_assignmen
     const bool is_newer = assignment->object_generation > last.generation;
     const bool is_better = workload->controller->has_stable_names
                                ? is_newer
-                               : assignment->ready && (is_newer || !last.has_served);
+                               : assignment->ready && (is_newer || !last.was_available);
     if (last.template_hash == 0 || is_better)
         slot_set_history(workload, ordinal,
                          (struct slot_history){.generation = assignment->object_generation,
                                                .template_hash = assignment->template_hash,
                                                .has_record = assignment->admission != 0,
-                                               .has_served = assignment->ready});
+                                               .was_available = assignment->ready});
 }
 
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -125,7 +125,7 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
         .object_generation = known.generation != 0 ? known.generation : 1, /* It is required. */
         .template_hash = known.template_hash,
         .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
-        .ready = known.has_served,
+        .ready = known.was_available,
         .node = assignment->node,
         .node_generation = assignment->node_generation,
         .seq = assignment->seq,

@@ -167,7 +167,7 @@ void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     RB_FOREACH (workload, control_unfinished, &control->unfinished) {
-        workload->has_rivals = !workload->settled;
+        workload->is_contended = !workload->settled;
         if (!workload->settled)
             workload_schedule(control, workload, boot_ms);
         else if (workload->has_rules) /* Not urgent, so stagger these reconciliations. */

@@ -30,7 +30,7 @@ struct slot_history {
     uint64_t generation;    /* The workload's generation; 0 if unknown. */
     uint64_t template_hash; /* 0 if the slot has had no pod. */
     bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
-    bool has_served;        /* A pod of this template has been available in the slot. */
+    bool was_available;     /* A pod of this template has been available in the slot. */
 };
 
 /* A pod that a slot lacks. */
@@ -45,7 +45,7 @@ struct vacancy {
     uint32_t ordinal;
     uint8_t entry;    /* Its entry in the workload's `account`; 0 if it is not in the queue. */
     bool may_preempt; /* No pod of its shape is ahead of it. */
-    bool is_base;
+    bool is_old;      /* It is the `old_template` of the slot's action. */
     bool is_optional; /* That pod may also stay, so only its node looks for another one. */
     bool overlaps;    /* It has stopped waiting for a deleted pod, which is still terminating. */
     bool is_proposed_here;
@@ -168,7 +168,7 @@ struct control_workload {
     uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
     struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
     uint32_t vacancies_count;
-    bool restores_first; /* Its vacancies of old templates precede its others in the queue. */
+    bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
     struct slot_history *histories;
     uint32_t histories_count, histories_capacity;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
@@ -202,8 +202,8 @@ struct control_workload {
     bool has_ended; /* The Pod has a final phase, and never runs again. */
     /* It is reconciled when this node frees resources, for example for a deferred resize. */
     bool awaits_capacity, is_awaiting;
-    bool has_rivals;  /* An event may have let it into the queue, together with other workloads. */
-    bool adopts_none; /* It had no adopted objects when they were last counted. */
+    bool is_contended; /* An event may have let it into the queue, together with other workloads. */
+    bool adopts_none;  /* It had no adopted objects when they were last counted. */
     struct pending_pod *pending;          /* NULL unless the object is a mirror without a node. */
     struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
     uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */

@@ -57,7 +57,7 @@ static void note_assignment(const struct collection *collection, struct slot_ass
 {
     const uint64_t template_hash = collection->view->spec->template_hash;
     const bool current = pod->template_hash == template_hash;
-    const bool serves = pod->available || pod_info_is_finished(pod);
+    const bool is_available = pod->available || pod_info_is_finished(pod);
     pod->next = slot->pods;
     slot->pods = pod;
     slot->count++;
@@ -69,13 +69,14 @@ static void note_assignment(const struct collection *collection, struct slot_ass
     if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
     if (slot->kept == NULL ||
-        (serves == slot->serves ? pod_info_is_better(pod, slot->kept, template_hash) : serves))
+        (is_available == slot->available ? pod_info_is_better(pod, slot->kept, template_hash)
+                                         : is_available))
         slot->kept = pod;
     slot->running++;
     slot->current |= current;
     slot->started |= pod->state != WIRE_ASSIGNMENT_STATE_INTENT;
-    slot->serves |= serves;
-    slot->done |= current && serves;
+    slot->available |= is_available;
+    slot->updated |= current && is_available;
     if (pod->node == collection->self && pod->object_generation != ADOPTED_GENERATION &&
         (!slot->own.present || pod_info_is_better(pod, &slot->own, template_hash)))
         slot->own = *pod;

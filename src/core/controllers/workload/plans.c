@@ -75,36 +75,38 @@ static void add_pod(const struct control_workload *workload, struct replica_plan
                  true);
 }
 
-static void add_active_pods(const struct store *store, const struct control_workload *workload,
-                            struct replica_plan *plan)
+/* An edit may have followed their creation, so the pods keep their own templates. */
+static void add_existing_pods(const struct reconcile_context *ctx,
+                              const struct control_workload *workload,
+                              struct effective_plan *effective)
 {
-    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
+    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
         if (pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
             pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
-            add_pod(workload, plan, pod->ordinal, pod->template_hash);
-}
-
-/* Adds the pods that were created since the record. An edit may have followed, so they keep their
- * own templates. Without any record, so do the slots whose pods are missing right now. */
-static void add_unrecorded_pods(const struct reconcile_context *ctx,
-                                const struct control_workload *workload,
-                                struct effective_plan *effective)
-{
-    struct replica_plan *plan = &effective->plan;
-    add_active_pods(ctx->view->store, workload, plan);
+            add_pod(workload, &effective->plan, pod->ordinal, pod->template_hash);
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
          pod != NULL && pod->mirror.slot < effective->replicas; pod = pending_after(pod))
-        add_pod(workload, plan, pod->mirror.slot, pod->mirror.template_hash);
-    if (workload->recorded != NULL)
-        return;
+        add_pod(workload, &effective->plan, pod->mirror.slot, pod->mirror.template_hash);
+}
+
+/* Without a record, the plan is what the slots have, or last had. */
+static void begin_plan(const struct reconcile_context *ctx, const struct control_workload *workload,
+                       struct effective_plan *effective)
+{
+    struct replica_plan *plan = &effective->plan;
+    uint64_t stable = workload->template_hash;
+    ASSERT(plan->step == 0 && plan->templates_count == 0);
+    add_existing_pods(ctx, workload, effective);
     for (uint32_t i = 0; i < effective->replicas; i++)
         if (workload_has_slot(workload, i) && slot_history(workload, i).template_hash != 0)
             add_pod(workload, plan, i, slot_history(workload, i).template_hash);
-    plan->replicas = plan->pods_max = plan_slots_used(plan);
-    plan->stable_template = workload->template_hash;
     for (uint32_t i = plan->templates_count; i-- > 0 && workload->controller->keeps_templates;)
         if (plan->templates[i] != workload->template_hash)
-            plan->stable_template = plan->templates[i];
+            stable = plan->templates[i];
+    if (!workload->controller->chooses_slots) /* A StatefulSet needs only its stable template. */
+        plan_fini(plan);
+    plan->stable_template = stable;
+    plan->replicas = plan->pods_max = plan_slots_used(plan);
 }
 
 /* If only the current template has pods, a scale-up involves no choice. */
@@ -124,6 +126,7 @@ static void scale_up(const struct control_workload *workload, struct effective_p
     plan_fill(plan, plan_ensure(plan, hash), effective->replicas);
     plan->replicas = effective->replicas;
     plan->pods_max = effective->replicas + surge;
+    ASSERT(plan_slots_used(plan) == plan->replicas);
 }
 
 static struct effective_plan effective_plan_of(const struct reconcile_context *ctx,
@@ -137,20 +140,13 @@ static struct effective_plan effective_plan_of(const struct reconcile_context *c
         effective.plan = plan_copy(&workload->recorded->plan);
     effective.version = version_of_count(ctx->view->store, workload);
     effective.is_ahead = effective.plan.version > effective.version;
-    const bool chooses_slots = workload->controller->chooses_slots;
-    if (workload->recorded == NULL ||
-        (chooses_slots && !effective.is_ahead && effective.plan.replicas < replicas)) {
-        add_unrecorded_pods(ctx, workload, &effective);
+    const bool is_scaled_up = effective.plan.replicas < replicas && !effective.is_ahead;
+    if (workload->recorded == NULL)
+        begin_plan(ctx, workload, &effective);
+    else if (workload->controller->chooses_slots && is_scaled_up)
+        add_existing_pods(ctx, workload, &effective);
+    if (workload->controller->chooses_slots && (workload->recorded == NULL || is_scaled_up))
         scale_up(workload, &effective);
-    }
-    if (!chooses_slots) { /* A StatefulSet's plan only names its stable template. */
-        const struct replica_plan plan = effective.plan;
-        mem_free(plan.slots);
-        effective.plan = (struct replica_plan){.step = plan.step,
-                                               .version = plan.version,
-                                               .stable_template = plan.stable_template,
-                                               .stable_generation = plan.stable_generation};
-    }
     return effective;
 }
 
@@ -161,9 +157,10 @@ void plan_keep_updated(struct effective_plan *effective, const struct workload_v
 {
     struct replica_plan *plan = &effective->plan;
     const bool is_complete = rollout_complete(view);
+    ASSERT(view->nodes == NULL);
     for (uint32_t i = 0; i < view->slots_count && !effective->is_ahead; i++) {
         const struct slot_assignments *slot = &view->slots[i];
-        if (!slot->done)
+        if (!slot->updated)
             continue;
         const uint32_t current = plan_ensure(plan, view->spec->template_hash);
         if (plan_has(plan, current, i) ? !is_complete : view->spec->paused && slot->running > 1)

@@ -129,7 +129,7 @@ static struct slot_history history_with_pod(struct slot_history history, const s
     if (pod->object_generation > history.generation)
         history.generation = pod->object_generation;
     history.has_record = pod->has_record;
-    history.has_served |= pod->available || pod_info_is_finished(pod);
+    history.was_available |= pod->available || pod_info_is_finished(pod);
     return history;
 }
 
@@ -147,8 +147,8 @@ void slots_note_history(struct control_workload *workload, const struct workload
             history.template_hash != workload->template_hash)
             history = (struct slot_history){.generation = 0};
         if (pod != NULL && pod->object_generation != ADOPTED_GENERATION &&
-            (pod->template_hash == history.template_hash || !action->restores ||
-             action->base == 0 || history.template_hash != action->base))
+            (pod->template_hash == history.template_hash || !action->recreates_old ||
+             action->old_template == 0 || history.template_hash != action->old_template))
             history = history_with_pod(history, pod);
         slot_set_history(workload, i, history);
     }

@@ -91,7 +91,7 @@ START_TEST(scaling_down_waits_for_earlier_pods)
     const struct workload_view view = {.spec = &spec, .slots = slots, .slots_count = 3};
     struct slot_action actions[3] = {{.stop = NULL}};
     for (int i = 0; i < 3; i++)
-        slots[i].serves = (_i >> i & 1) != 0;
+        slots[i].available = (_i >> i & 1) != 0;
     (void)controller_statefulset.decide(&view, actions);
     ck_assert_int_eq(actions[2].stop != NULL, _i >= 3);
     ck_assert(actions[0].stop == NULL && actions[1].stop == NULL);
